@@ -22,6 +22,7 @@ use pd_pipeline::ingest::RejectReason;
 use pd_pipeline::keyring::Keyring;
 use pd_store::archive::Archive;
 use pd_store::journal;
+use pd_wire::buffer::Mode;
 use pd_wire::rest::drill::{Drill, DrillKind, NewDrill};
 use pd_wire::rest::email_relay::MailRelay;
 use pd_wire::rest::integration::Arrival;
@@ -76,6 +77,29 @@ pub struct Deps {
     pub providers: BTreeMap<Channel, Arc<pd_channels::Providers>>,
     /// Renders the metrics in the Prometheus text format.
     pub metrics: Arc<dyn Fn() -> String + Send + Sync>,
+}
+
+impl Deps {
+    /// Whether the archive can be expected to respond. During a database outage, the views that responders need
+    /// leave out archived incidents instead of failing.
+    pub fn has_archive(&self) -> bool {
+        let is_relayed =
+            self.process.borrow().buffer.as_ref().is_some_and(|buffer| buffer.mode == Mode::Relayed);
+        !is_relayed && !self.incidents.borrow().outages.is_local()
+    }
+
+    /// Waits for a read of the archive, but returns an empty result if an outage begins meanwhile.
+    pub(crate) async fn unless_outage<T: Default, E>(
+        &self,
+        read: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, E> {
+        let mut incidents = self.incidents.clone();
+        let outage = async { incidents.wait_for(|state| state.outages.is_local()).await.is_ok() };
+        tokio::select! {
+            result = read => result,
+            true = outage => Ok(T::default()),
+        }
+    }
 }
 
 impl std::fmt::Debug for Deps {

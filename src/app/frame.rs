@@ -5,7 +5,6 @@ use http::StatusCode;
 use pd_api::rest::error::ApiResult;
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::action::UNDO_WITHIN;
-use pd_wire::buffer::BufferedAlert;
 
 use super::context::AppContext;
 use super::outcome::Outcome;
@@ -56,15 +55,9 @@ pub(crate) struct Frame {
     pub(crate) offers_undo: bool,
     pub(crate) may_respond: bool,
     pub(crate) can_page: bool,
-    pub(crate) outage: Option<Outage>,
+    pub(crate) outage: Option<String>,
     /// The newest incident that has reached nobody, and the number of other such incidents.
     pub(crate) unreached: Option<(IncidentNumber, usize)>,
-}
-
-/// The alerts that this server has buffered during a database outage.
-pub(crate) struct Outage {
-    pub(crate) banner: String,
-    pub(crate) alerts: Vec<String>,
 }
 
 impl AppContext {
@@ -93,18 +86,9 @@ impl AppContext {
         }
     }
 
-    fn outage(&self) -> Option<Outage> {
+    fn outage(&self) -> Option<String> {
         let process = self.cx.deps().process.borrow();
-        let buffer = process.buffer.as_ref()?;
-        let describe = |alert: &BufferedAlert| {
-            let since = self.time_of(&alert.arrived_at);
-            format!("{} ({}, {}, since {since})", alert.title, alert.service, alert.status)
-        };
-        let mut alerts: Vec<_> = buffer.alerts.iter().map(describe).collect();
-        if buffer.more_alerts > 0 {
-            alerts.push(format!("and {} more", buffer.more_alerts));
-        }
-        Some(Outage { banner: buffer.banner(&process.node)?, alerts })
+        process.buffer.as_ref()?.banner(&process.node)
     }
 }
 

@@ -128,7 +128,10 @@ fn open(cx: &AppContext, filter: &IncidentFilter, status: Option<Phase>) -> Resu
 async fn resolved(cx: &AppContext, filter: &IncidentFilter) -> Result<Vec<Row>, Error> {
     let (cx, matches) = (&cx.cx, matcher(cx, filter));
     let latest_first = Sort { descending: true, ..Sort::default() };
-    let archived = cx.deps().archive.rows(&archive::Filter::default(), latest_first, RESOLVED_MAX).await?;
+    let mut archived = Vec::new();
+    if cx.deps().has_archive() {
+        archived = cx.deps().archive.rows(&archive::Filter::default(), latest_first, RESOLVED_MAX).await?;
+    }
     let live = cx.state.to_archive.iter().map(|(_, number)| *number);
     let numbers: std::collections::BTreeSet<IncidentNumber> =
         archived.iter().map(|row| row.number).chain(live).collect();

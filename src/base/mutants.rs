@@ -125,12 +125,30 @@ mutants! {
     ReplayedResolveTrustsClocks,
     /// A server keeps no local copy of the configuration.
     ConfigurationNotSaved,
-    /// An outage page is sent without being recorded first.
-    OutagePageNotRecorded,
-    /// A restarted server ignores the outage pages that it recorded before the restart.
-    OutagePagesForgotten,
-    /// Outage pages are sent without a pause between them.
-    OutagePagesUncapped,
+    /// What a server does during an outage is not saved on its disk.
+    OutageChangesNotSaved,
+    /// During an outage, a server fires no timers.
+    OutageTimersStopped,
+    /// During an outage, every server pages, even if it can reach the others.
+    EveryServerPages,
+    /// A server that is cut off alone does not use a peer's database connection.
+    RelayUnused,
+    /// During an outage, a server does not fetch what its peers have done.
+    PeerChangesIgnored,
+    /// During an outage, all servers use the same incident numbers.
+    NumbersNotReserved,
+    /// The stages resume after an outage without what happened during it.
+    OutageNotMerged,
+    /// A merge drops the notifications that are not sent yet.
+    PagesNotTransferred,
+    /// A command that was decided during an outage is decided again if it is retried.
+    CommandResultsNotMerged,
+    /// A merge prefers the higher escalation level to an acknowledgment.
+    MergeIgnoresActions,
+    /// A resolve from an outage also closes an alert that has triggered since.
+    MergedResolveIgnoresTriggers,
+    /// Triggers that were processed during an outage are processed again by the replay.
+    ReplayIgnoresMerge,
     /// An event that overtook the backlog is decided again when a process rereads its entry.
     OvertakingForgotten,
     /// A decision processes all work that is due, with no limit.

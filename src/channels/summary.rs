@@ -35,7 +35,7 @@ pub(super) fn subject(message: &Message, chars_max: usize) -> String {
         MessageKind::Incidents(incidents) => incidents_text(incidents, chars_max),
         MessageKind::Shift(shift) => shift_text(message, shift),
         MessageKind::OptedOut => "pd cannot page you by SMS because you opted out (STOP, CANCEL, etc.). Text START to the same number".to_owned(),
-        MessageKind::Notice(notice) | MessageKind::OutagePage(notice) => cut(&one_line(&notice.headline), chars_max, "…"),
+        MessageKind::Notice(notice) => cut(&one_line(&notice.headline), chars_max, "…"),
         MessageKind::Test { code: Some(code), .. } => format!("Your pd code is {code}"),
         MessageKind::Test { code: None, .. } => "Test message: pd can reach you here".to_owned(),
     }

@@ -16,7 +16,7 @@
 //! | 5 | 0.2.0 | integration settings, change events, forwards, cron heartbeats, swaps, shadow rules |
 //! | 6 | 0.3.0 | replies in the journal, event ordering, sessions, time off, Web Push, compressed SQLite entries |
 //! | 7 | 0.4.0 | `RequiresFormat7`, which stops older releases; outages and failovers; origins of credentials; business services, dependencies, orchestrations, tags, team parents, conference bridges; incident leads, manual pages, what merges carry over, recipients of status updates; history of schedules, teams as escalation targets, handoff announcements; replay doors, outage pages |
-//! | 8 | 0.5.0 | `RequiresFormat8`; deferred pages, retries of unreached incidents, failed attempts in timelines, snoozes that survive a reopening; who added a calendar, audit log quotas, limited Opsgenie keys |
+//! | 8 | 0.5.0 | `RequiresFormat8`; deferred pages, retries of unreached incidents, failed attempts in timelines, snoozes that survive a reopening; who added a calendar, audit log quotas, limited Opsgenie keys; merges after a database outage |
 
 /// The format of data that has no `FormatEnabled` fact.
 pub const FIRST: u16 = 1;

@@ -10,7 +10,7 @@
 //! 2. [`stage`], the loop that runs [`incidents`] and [`notify`]. These two do not depend on each other.
 //! 3. [`purge`] and [`pacer`].
 //! 4. [`overload`].
-//! 5. [`buffer`] and [`outage`].
+//! 5. [`peers`], [`buffer`] and [`outage`].
 //! 6. [`self_monitor`] and [`drill`].
 
 pub mod buffer;
@@ -24,6 +24,7 @@ pub mod notify;
 pub mod outage;
 pub mod overload;
 pub mod pacer;
+pub mod peers;
 pub mod purge;
 pub mod self_monitor;
 pub mod stage;

@@ -53,6 +53,8 @@ pub struct Config {
     pub watch: Watch,
     /// The outage buffer.
     pub buffer: buffer::Settings,
+    /// The URL at which other servers reach this one during a database outage.
+    pub peer_url: Option<Url>,
     /// Settings for daily backups, or `None` if no backups are scheduled.
     pub backup: Option<Backup>,
     /// Whether users who are on call together can see each other's contact details.
@@ -208,7 +210,7 @@ fn top(top: &mut Section<'_, '_>) -> Config {
     let retention = retention(&mut top.section("retention"));
     let limits = limits(&mut top.section("limits"));
     let watch = watch(&mut top.section("watch"), deliver.email.is_some());
-    let buffer = outage_buffer(&mut top.section("buffer"), &store);
+    let (buffer, peer_url) = outage_buffer(&mut top.section("buffer"), &store);
     let backup = backup(&mut top.section("backup"));
     let listen = listen.unwrap_or(SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), DEFAULT_PORT));
     let mut privacy = top.section("privacy");
@@ -233,6 +235,7 @@ fn top(top: &mut Section<'_, '_>) -> Config {
         limits,
         watch,
         buffer,
+        peer_url,
         backup,
         on_call_contacts,
         oidc,
@@ -358,13 +361,14 @@ fn watch(section: &mut Section<'_, '_>, has_email: bool) -> Watch {
     watch
 }
 
-fn outage_buffer(section: &mut Section<'_, '_>, stores: &Stores) -> buffer::Settings {
+fn outage_buffer(section: &mut Section<'_, '_>, stores: &Stores) -> (buffer::Settings, Option<Url>) {
     let page_after = |text: &str| within(text, Duration::from_secs(1), Duration::from_secs(600), "1s to 10m");
     let settings = buffer::Settings {
         is_enabled: section.boolean("enabled").unwrap_or(false),
         bytes_max: section.text("size", at_least_a_megabyte).unwrap_or(256 << 20),
         page_after: section.text("page_after", page_after).unwrap_or(Duration::from_secs(10)),
     };
+    let peer_url = section.text("peer_url", base_url);
     section.finish();
     if settings.is_enabled && !stores.are_shared() {
         let hint =
@@ -374,7 +378,7 @@ fn outage_buffer(section: &mut Section<'_, '_>, stores: &Stores) -> buffer::Sett
     if section.is_present() && !section.has("enabled") {
         section.report_key("enabled", "[buffer] is missing `enabled`", "add `enabled = true`");
     }
-    settings
+    (settings, peer_url)
 }
 
 fn backup(section: &mut Section<'_, '_>) -> Option<Backup> {

@@ -13,6 +13,7 @@ mod error;
 pub mod listen;
 mod logging;
 pub mod offline;
+mod peer_network;
 pub mod preflight;
 mod serve;
 mod signals;

@@ -4,6 +4,7 @@ mod build;
 mod endpoints;
 mod forwarding;
 mod intake;
+mod outage;
 mod pipeline;
 mod polling;
 mod reload;
@@ -204,6 +205,8 @@ struct Server {
     /// A problem that keeps this process from doing all its work and needs an operator's attention.
     problem: watch::Sender<Option<String>>,
     peers: watch::Sender<Arc<Vec<ProcessReport>>>,
+    /// Serves the calls of other servers.
+    peer_routes: axum::Router,
     refresh_peers: Arc<tokio::sync::Notify>,
     faults: FaultInjector,
     loops: Loops,
@@ -267,6 +270,7 @@ impl Server {
             commands: self.commands.clone(),
             contexts: options.contexts.clone(),
             url: self.url.clone(),
+            buffer: self.sources.buffer.clone(),
             key_guard: self.key_guard.clone(),
             epoch: self.epoch.clone(),
             problem: self.problem.clone(),

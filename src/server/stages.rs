@@ -1,9 +1,11 @@
 //! Builds the two stages. They either have exclusive access to SQLite or share a database with other processes.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use pd_channels::Transports;
+use pd_pipeline::buffer::Buffer;
 use pd_pipeline::compiled::{CompiledStage, load_keys};
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::intake_journal::RawEvents;
@@ -13,7 +15,7 @@ use pd_pipeline::notify::events::{EventLoader, EventSource};
 use pd_pipeline::notify::recent_events::RecentEvents;
 use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::notify::updates;
-use pd_pipeline::outage::Messenger;
+use pd_pipeline::peers::Peers;
 use pd_pipeline::self_monitor::rules::StoreHealth;
 use pd_pipeline::stage::{
     self, FileCrashMarker, Handle, Loop, ProcessEnv, Replica, Settings, Sharing, Wakeup, Watchdog,
@@ -24,7 +26,7 @@ use tokio::task::{JoinError, JoinHandle};
 use url::Url;
 
 use super::config::Config;
-use super::stores::{StoreKind, Stores};
+use super::stores::{StoreKind, Stores, outage_buffer};
 use super::{Error, background, preflight};
 use crate::drills::drill_transport;
 use crate::drills::fault_injection::FaultInjector;
@@ -43,6 +45,7 @@ pub(super) struct Stages {
     pub(super) epoch: watch::Sender<Option<u32>>,
     pub(super) store_health: watch::Receiver<StoreHealth>,
     pub(crate) transports: Arc<Transports>,
+    pub(super) buffer: Option<Buffer>,
     pub(super) tasks: Tasks,
 }
 
@@ -51,8 +54,6 @@ pub(super) struct Tasks {
     pub(super) notify: Loop<Notify>,
     pub(super) sends: dispatcher::Task,
     pub(super) updates: updates::Deps,
-    /// Sends outage pages.
-    pub(super) messenger: Messenger,
     /// The tasks that are loading the stages' states from SQLite, or `None` on a shared store. With a shared store,
     /// each stage loads its state when it starts running, and waits as long as necessary for the store.
     loading: Option<(Loading<Incidents>, Loading<Notify>)>,
@@ -74,6 +75,8 @@ impl Tasks {
 pub(super) struct StageDeps<'a> {
     pub(super) config: &'a Config,
     pub(super) data_dir: &'a Arc<DataDir>,
+    pub(super) data: &'a Path,
+    pub(super) peers: &'a Peers,
     pub(super) env: &'a ProcessEnv,
     pub(super) stores: &'a Stores,
     pub(super) url: &'a Url,
@@ -83,7 +86,7 @@ pub(super) struct StageDeps<'a> {
 
 /// Builds the stages. On SQLite, this starts loading their states and publishes the routing keys before it returns.
 pub(super) async fn build(deps: &StageDeps<'_>) -> Result<Stages, Error> {
-    let StageDeps { config, data_dir, env, stores, url, threads, faults } = *deps;
+    let StageDeps { config, data_dir, data, peers, env, stores, url, threads, faults } = *deps;
     let incidents_wakeup = Wakeup::default();
     let notify_wakeup = Wakeup::default();
     let open_marker =
@@ -127,16 +130,9 @@ pub(super) async fn build(deps: &StageDeps<'_>) -> Result<Stages, Error> {
         incidents_loop.publish_part(load_keys(&*stores.incidents).await.unwrap_or_default());
     }
     let transports = Arc::new(preflight::transports(config, &env.clock)?);
-    let state = incidents.state.clone();
+    let buffer = outage_buffer::open(config.buffer, data, incidents.state.clone(), peers, env).await?;
+    let state = incidents.view();
     let by_channel = drill_transport::wrap(transports.by_channel.clone(), &faults.failed_provider);
-    let messenger = Messenger {
-        node: data_dir.node.as_str().into(),
-        keyring: Arc::clone(&data_dir.keyring),
-        links: Links::new(config.public_url.as_ref().unwrap_or(url).as_str()),
-        transports: by_channel.clone(),
-        clock: Arc::clone(&env.clock),
-        ids: Arc::clone(&env.ids),
-    };
     let (dispatcher, sends) = dispatcher::dispatcher(dispatcher::Deps {
         process: env.process,
         clock: Arc::clone(&env.clock),
@@ -147,10 +143,10 @@ pub(super) async fn build(deps: &StageDeps<'_>) -> Result<Stages, Error> {
         transports: by_channel,
     });
     let events = RawEvents::new(Arc::clone(&stores.intakes), Arc::clone(&stores.archive));
-    let events = Arc::new(RecentEvents::new(events));
+    let events = Arc::new(RecentEvents::new(events.with_buffer(buffer.clone())));
     let sends = sends.with_events(EventLoader::new(Arc::clone(&events) as Arc<dyn EventSource>));
     let updates = updates::Deps {
-        incidents: incidents.state.clone(),
+        incidents: incidents.view(),
         keyring: Arc::clone(&data_dir.keyring),
         links: Links::new(config.public_url.as_ref().unwrap_or(url).as_str()),
         clock: Arc::clone(&env.clock),
@@ -167,7 +163,7 @@ pub(super) async fn build(deps: &StageDeps<'_>) -> Result<Stages, Error> {
     let (mut notify_loop, notify) =
         Loop::load_on_run(stage, env.clone(), notify_settings, notify_wakeup, marker);
     notify_loop.migrate_after(&incidents);
-    let tasks = Tasks { incidents: incidents_loop, notify: notify_loop, sends, updates, messenger, loading };
+    let tasks = Tasks { incidents: incidents_loop, notify: notify_loop, sends, updates, loading };
     Ok(Stages {
         incidents,
         notify,
@@ -176,6 +172,7 @@ pub(super) async fn build(deps: &StageDeps<'_>) -> Result<Stages, Error> {
         epoch,
         store_health,
         transports,
+        buffer,
         tasks,
     })
 }

@@ -10,6 +10,13 @@ use serde::{Deserialize, Serialize};
 pub struct Buffer {
     /// Whether the server would buffer new events. If false, it only replays what it buffered earlier.
     pub enabled: bool,
+    pub mode: Mode,
+    /// The server that is paging in `standby` mode, or that provides the database in `relayed` mode.
+    pub peer: Option<String>,
+    /// The URL at which other servers reach this one.
+    pub peer_url: Option<String>,
+    /// The other servers that responded to this server's last call.
+    pub reachable_peers: Vec<String>,
     /// Whether the database is storing the buffered events.
     pub replaying: bool,
     /// The number of events and heartbeat pings that are waiting for replay.
@@ -21,13 +28,38 @@ pub struct Buffer {
     pub bytes_max: u64,
     /// The number of requests that were rejected in this outage, because their routing key had used its share.
     pub rejected: u64,
-    /// The number of outage pages that providers have accepted since the process started, or since the start of the
-    /// outage in which it started.
+    /// The number of pages that this server has sent without the database since the process started, or since the
+    /// start of the outage in which it started.
     pub outage_pages: u64,
-    /// The most important unresolved alerts in the buffer.
+    /// The first unresolved incidents that were opened during the outage.
     pub alerts: Vec<BufferedAlert>,
-    /// The number of unresolved alerts that are not listed. An estimate during an alert storm.
+    /// The number of such incidents that are not listed.
     pub more_alerts: u64,
+}
+
+/// How a server is working.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[schemars(rename = "OutageMode")]
+pub enum Mode {
+    /// It reaches the database through another server.
+    Relayed,
+    /// It has no database, and either waits for it or leaves paging to another server.
+    Standby,
+    /// It has no database, and pages from its local state.
+    Paging,
+    /// It is storing what happened during an outage.
+    Recovering,
+    #[default]
+    #[serde(other)]
+    Normal,
+}
+
+impl Mode {
+    /// Whether the server has no way to reach the database.
+    pub fn is_cut_off(self) -> bool {
+        matches!(self, Self::Standby | Self::Paging)
+    }
 }
 
 /// An alert that is waiting in an outage buffer.
@@ -44,17 +76,29 @@ pub struct BufferedAlert {
 }
 
 impl Buffer {
-    /// Returns a one-line banner message, or `None` if the buffer is empty.
+    /// Returns a one-line banner message, or `None` if there is no outage.
     pub fn banner(&self, node: &str) -> Option<String> {
-        let events = match self.events {
-            0 => return None,
-            1 => "1 event".to_owned(),
-            count => format!("{count} events"),
-        };
-        Some(if self.replaying {
-            format!("The database is back: {node} is replaying {events}")
-        } else {
-            format!("{node} cannot reach the database and has buffered {events}; you cannot acknowledge yet")
+        let events = if self.events == 1 { "1 event".to_owned() } else { format!("{} events", self.events) };
+        let peer = self.peer.as_deref();
+        Some(match self.mode {
+            Mode::Standby if peer.is_none() => {
+                format!("{node} cannot reach the database, and is about to page without it")
+            }
+            Mode::Standby | Mode::Paging => {
+                format!(
+                    "The database is unavailable: {} is paging without it, and the configuration is read-only",
+                    peer.unwrap_or(node)
+                )
+            }
+            Mode::Relayed => {
+                format!("{node} cannot reach the database directly, and is working through {}", peer?)
+            }
+            Mode::Recovering => {
+                format!("The database is back: {node} is storing what happened during the outage")
+            }
+            Mode::Normal if self.events == 0 => return None,
+            Mode::Normal if self.replaying => format!("The database is back: {node} is replaying {events}"),
+            Mode::Normal => format!("{node} has buffered {events} during a database outage"),
         })
     }
 }

@@ -7,6 +7,7 @@ pub mod bench;
 pub mod certificate_authority;
 pub mod cluster;
 pub mod conformance;
+pub mod database_outage;
 pub mod datacenter;
 pub mod generated;
 pub mod memory;
@@ -14,6 +15,7 @@ pub mod mocks;
 pub mod office;
 pub mod postgres;
 pub mod production;
+pub mod provider_failures;
 pub mod purge_fixture;
 pub mod rig;
 

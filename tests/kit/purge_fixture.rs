@@ -106,7 +106,12 @@ fn handle<S: Stage>()
     let history = watch::channel(Arc::default()).1;
     let halt = mpsc::channel(1).0;
     let (_, synced_at) = watch::channel(Duration::ZERO);
-    (publish, publish_state, Handle { replica, state, status, synced_at, local, history, halt }, inputs)
+    (
+        publish,
+        publish_state,
+        Handle { view: Arc::default(), replica, state, status, synced_at, local, history, halt },
+        inputs,
+    )
 }
 
 impl Fixture {

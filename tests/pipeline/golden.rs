@@ -127,7 +127,9 @@ fn incident_facts_replay_to_expected_state() {
         ],
         &JournalName::incidents(),
     );
-    assert_eq!(serialized_names(&facts), names(Fact::VARIANTS));
+    // These come from another installation, so they are not applied.
+    let outage: Vec<Fact> = read_facts(&["8/outage-incidents.jsonl"], &JournalName::incidents());
+    assert_eq!(serialized_names(&[facts.clone(), outage].concat()), names(Fact::VARIANTS));
     let mut state = State::default();
     for fact in &facts {
         evolve(&mut state, fact);
@@ -163,6 +165,7 @@ fn incident_snapshots_are_readable() {
     records.extend(lines("7/format-snapshot.jsonl"));
     records.extend(lines("7/history-snapshot.jsonl"));
     records.extend(lines("8/format-snapshot.jsonl"));
+    records.extend(lines("8/outage-snapshot.jsonl"));
     let parsed: Vec<snapshot::Record> = records.iter().map(|line| parse(line)).collect();
     let reencoded: Vec<Value> = parsed.iter().map(stored).collect();
     let before: Vec<Value> = records.iter().map(|line| parse(line)).collect();
@@ -188,6 +191,7 @@ fn notify_facts_are_readable() {
         "6/answers-notify.jsonl",
         "6/windows-notify.jsonl",
         "8/paging-notify.jsonl",
+        "8/outage-notify.jsonl",
     ];
     let facts: Vec<notify::Fact> = read_facts(&files, &JournalName::notify());
     assert_eq!(serialized_names(&facts), variant_names("src/domain/notify/fact.rs", "Fact"));
@@ -242,6 +246,7 @@ fn commands_are_readable() {
         "7/catalog-commands.jsonl",
         "7/response-commands.jsonl",
         "8/archived-commands.jsonl",
+        "8/outage-commands.jsonl",
     ]
     .iter()
     .flat_map(|file| lines(file))

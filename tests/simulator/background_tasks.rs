@@ -76,8 +76,8 @@ impl Intake {
     /// Creates a reply intake that uses `turn` to submit commands in a deterministic order.
     pub(super) fn intake(&self, turn: Turn) -> ReplyIntake {
         let commands = Arc::new(OrderedCommands { commands: self.commands.clone(), turn });
-        let incidents = self.stages.incidents.state.clone();
-        let notify = self.stages.notify.state.clone();
+        let incidents = self.stages.incidents.view();
+        let notify = self.stages.notify.view();
         ReplyIntake::new(incidents, notify, commands, keyring(), Arc::clone(&self.clock))
     }
 }

@@ -21,11 +21,14 @@ mod gate;
 mod installation;
 mod late_sources;
 mod monitoring;
+mod outage_responses;
 mod outages;
 mod overload;
+mod peer_network;
 mod people;
 mod plan;
 mod process;
+mod process_adapters;
 mod provider_outages;
 mod providers;
 mod reply_providers;
@@ -119,6 +122,7 @@ pub fn examine(seed: u64, mode: Mode) -> Report {
 async fn simulate(seed: u64, mode: Mode, with_trace: bool) -> Report {
     let rng = Rng::new(seed);
     let plan = Plan::new(seed, mode, &rng);
+    let (mode, outage) = (plan.mode, plan.outage);
     let simulation = SimulationRun::new(plan, rng, with_trace);
     simulation.trace.log("seed", seed, || format!("{seed} {:?}", simulation.plan));
     simulation.check(|check, _| check.write_installation());
@@ -137,7 +141,7 @@ async fn simulate(seed: u64, mode: Mode, with_trace: bool) -> Report {
         tokio::spawn(overload::run(Arc::clone(&simulation)));
     } else if mode == Mode::Providers {
         provider_outages::start(&simulation);
-    } else {
+    } else if outage != Some(plan::OutageScenario::Scripted) {
         tokio::spawn(fault_schedule::run(Arc::clone(&simulation)));
     }
     if mode == Mode::Replies {
@@ -149,8 +153,8 @@ async fn simulate(seed: u64, mode: Mode, with_trace: bool) -> Report {
         tokio::spawn(administrator::run(Arc::clone(&simulation), administrator::edit_policy_or_schedule));
         tokio::spawn(administrator::run(Arc::clone(&simulation), administrator::report_outage));
     }
-    if mode == Mode::Outage {
-        tokio::spawn(outages::run(Arc::clone(&simulation)));
+    if let Some(scenario) = outage {
+        tokio::spawn(outages::run(Arc::clone(&simulation), scenario));
     }
     if mode == Mode::Upgrade {
         tokio::spawn(upgrade::run(Arc::clone(&simulation)));

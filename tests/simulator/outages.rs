@@ -1,24 +1,18 @@
 //! Database outages for servers with an outage buffer. During each outage, a canary alert verifies that someone is
 //! paged.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use pd_domain::event::EventAction;
-use pd_domain::state::State;
-use pd_domain::user::Channel;
-use pd_pipeline::buffer::{Buffer, Settings};
-use pd_pipeline::ingest::{IncomingEvent, IngestError, RejectReason};
-use pd_pipeline::notify::compose::Links;
-use pd_pipeline::notify::transport::Transport;
-use pd_pipeline::outage::Messenger;
-use pd_pipeline::stage::ProcessEnv;
-use tokio::sync::watch;
+use pd_pipeline::ingest::{IncomingEvent, IngestError, RejectReason, with_buffered_header};
+use pd_wire::status::BUFFERED_HEADER;
 use uuid::Uuid;
 
-use super::installation::{installation, keyring};
+use super::installation::installation;
 use super::monitoring::{Attempt, event_body};
+use super::outage_responses;
+use super::plan::OutageScenario;
 use super::process;
 use super::rng::Rng;
 use super::simulation_run::{SimulationRun, machine_name};
@@ -27,39 +21,25 @@ use super::store_faults::FaultRates;
 /// Maximum duration of one outage, including the wait for its canary alert.
 const OUTAGE_MAX: Duration = Duration::from_secs(150);
 
-/// The two deadlines by which a canary alert must cause a page. The first applies if the page is not delayed. The
-/// second allows for the required pause between two messages to one contact method.
-const CANARY_DEADLINES: [Duration; 2] = [Duration::from_secs(20), Duration::from_secs(45)];
+/// When a canary alert must have caused a page. This allows for bundling, and for a peer that fails meanwhile.
+const CANARY_DEADLINE: Duration = Duration::from_secs(75);
 
-pub(super) async fn open_buffer(
-    run: &SimulationRun,
-    machine: usize,
-    env: &ProcessEnv,
-    state: watch::Receiver<Arc<State>>,
-) -> Buffer {
-    let disk = Arc::new(run.machine(machine, |machine| machine.disk.handle(0)));
-    let settings =
-        Settings { is_enabled: true, bytes_max: run.plan.buffer_bytes, page_after: Duration::from_secs(10) };
-    let buffer = Buffer::open(disk, settings, state, Arc::clone(&env.clock), Arc::clone(&env.ids));
-    buffer.await.expect("the local disk does not fail")
-}
-
-pub(super) fn messenger(
-    machine: usize,
-    env: &ProcessEnv,
-    transports: BTreeMap<Channel, Arc<dyn Transport>>,
-) -> Messenger {
-    Messenger {
-        node: machine_name(machine).into(),
-        keyring: keyring(),
-        links: Links::new("https://pd.example.org"),
-        transports,
-        clock: Arc::clone(&env.clock),
-        ids: Arc::clone(&env.ids),
+pub(super) async fn run(run: Arc<SimulationRun>, scenario: OutageScenario) {
+    match scenario {
+        OutageScenario::RandomFaults => repeat_outages(run).await,
+        OutageScenario::Scripted => outage_responses::run(run).await,
+        OutageScenario::FailingProviders => {
+            // The database returns before or after the deadline for delivering every page.
+            let ends_at = run.plan.heals_at + run.rng.millis(0, 130_000);
+            run.clock.sleep(run.rng.millis(4_000, 9_000)).await;
+            set_cut_off(&run, 0..run.plan.machines, true, false);
+            run.clock.sleep(ends_at.saturating_sub(run.elapsed())).await;
+            set_cut_off(&run, 0..run.plan.machines, false, false);
+        }
     }
 }
 
-pub(super) async fn run(run: Arc<SimulationRun>) {
+async fn repeat_outages(run: Arc<SimulationRun>) {
     let rng = run.rng.fork();
     for number in 0.. {
         let machine = rng.index(run.plan.machines);
@@ -73,13 +53,13 @@ pub(super) async fn run(run: Arc<SimulationRun>) {
         if rng.permille(600) {
             lose_replies(&run, &rng, machines.clone()).await;
         }
-        set_cut_off(&run, machines.clone(), true);
+        set_cut_off(&run, machines.clone(), true, rng.permille(400));
         if has_saved_configuration && run.elapsed() + OUTAGE_MAX < run.plan.heals_at {
             page_canary(&run, &rng, machine, number).await;
         } else {
             run.clock.sleep(rng.millis(1_000, 30_000)).await;
         }
-        set_cut_off(&run, machines.clone(), false);
+        set_cut_off(&run, machines.clone(), false, false);
         if rng.permille(600) {
             lose_replies(&run, &rng, machines).await;
         }
@@ -101,10 +81,19 @@ async fn lose_replies(run: &SimulationRun, rng: &Rng, machines: std::ops::Range<
     machines.for_each(|machine| run.intake_store_faults.set_rates(machine, FaultRates::default()));
 }
 
-fn set_cut_off(run: &SimulationRun, machines: std::ops::Range<usize>, is_cut_off: bool) {
+/// Cuts machines off from the stores and, if `is_isolated` is set, from all other machines.
+pub(super) fn set_cut_off(
+    run: &SimulationRun,
+    machines: std::ops::Range<usize>,
+    is_cut_off: bool,
+    is_isolated: bool,
+) {
     let is_cut_off = is_cut_off && run.elapsed() < run.plan.heals_at;
     for machine in machines {
-        run.trace.log(machine_name(machine), is_cut_off, || format!("cut off from the stores: {is_cut_off}"));
+        run.trace.log(machine_name(machine), is_cut_off, || {
+            format!("cut off from the stores: {is_cut_off}, isolated: {is_isolated}")
+        });
+        run.machine(machine, |host| host.is_isolated = is_cut_off && is_isolated);
         let process = u32::try_from(machine).unwrap_or(u32::MAX);
         run.intakes.cut_off(process, is_cut_off);
         run.stages.cut_off(process, is_cut_off);
@@ -125,7 +114,7 @@ fn serving_process(run: &SimulationRun, machine: usize) -> Option<Uuid> {
     })
 }
 
-/// Sends a new alert to a machine that is cut off from the stores, and checks that the machine sends a page. The
+/// Sends a new alert to a machine that is cut off from the stores, and checks that someone is paged. The
 /// machine may restart before the alert or after the page.
 async fn page_canary(run: &SimulationRun, rng: &Rng, machine: usize, number: u32) {
     if rng.permille(400) {
@@ -134,36 +123,35 @@ async fn page_canary(run: &SimulationRun, rng: &Rng, machine: usize, number: u32
     run.clock.sleep(rng.millis(1_000, 15_000)).await;
     let Some(process) = serving_process(run, machine) else { return };
     let key = format!("canary-{number}");
-    if !send_canary(run, machine, &key).await {
+    if !send_trigger(run, machine, &key, &key).await {
         return;
     }
-    let accepted_at = run.elapsed();
-    for deadline in CANARY_DEADLINES {
-        run.clock.sleep((accepted_at + deadline).saturating_sub(run.elapsed())).await;
-        if serving_process(run, machine) == Some(process) {
-            let may_be_held_back = deadline == CANARY_DEADLINES[0];
-            run.check(|check, trace| {
-                check.check_canary_paged(trace, machine, &key, accepted_at, may_be_held_back)
-            });
-        }
-        if rng.permille(400) {
-            process::crash(run, machine);
-        }
+    run.clock.sleep(CANARY_DEADLINE).await;
+    if serving_process(run, machine) == Some(process) {
+        run.check(|check, trace| check.check_canary_paged(trace, &key));
+    }
+    if rng.permille(600) {
+        process::crash(run, machine);
     }
     run.clock.sleep(rng.millis(1_000, 40_000)).await;
 }
 
-/// Sends a canary alert and returns whether it was accepted.
-async fn send_canary(run: &SimulationRun, machine: usize, key: &str) -> bool {
+/// Triggers an alert on the `shop` service, and returns whether the event was accepted.
+pub(super) async fn send_trigger(run: &SimulationRun, machine: usize, key: &str, marker: &str) -> bool {
     let Some(intake) = run.machine(machine, |machine| machine.process.as_ref()?.intake.clone()) else {
         return false;
     };
     // Use the routing key of the first service that pages users.
     let routing_key = installation(run.plan.mode).keys[1];
-    let body = event_body(routing_key, "trigger", key, key).into();
+    let body = event_body(routing_key, "trigger", key, marker).into();
     let event = IncomingEvent { body, routing_key: None, charset: None, idempotency_key: None };
     let started_at = run.elapsed();
-    let result = intake.gate.within(intake.translated.accept(&event)).await;
+    let mut result = None;
+    let response = with_buffered_header(async {
+        result = intake.gate.within(intake.translated.accept(&event)).await;
+        axum::response::Response::default()
+    });
+    let is_buffered = response.await.headers().contains_key(BUFFERED_HEADER);
     run.trace.log(key, result.as_ref().map(Result::is_ok), || {
         format!("gets {result:?} from {}", machine_name(machine))
     });
@@ -172,11 +160,11 @@ async fn send_canary(run: &SimulationRun, machine: usize, key: &str) -> bool {
         routing_key,
         dedup_key: key.to_owned(),
         action: EventAction::Trigger,
-        marker: key.to_owned(),
+        marker: marker.to_owned(),
         started_at,
         ended_at: run.elapsed(),
         accepted,
-        buffered_on: accepted.then_some(machine),
+        buffered_on: is_buffered.then_some(machine),
     };
     run.check(|check, trace| {
         check.check_attempt(trace, attempt);

@@ -134,6 +134,8 @@ pub(super) struct LostMachine {
 #[derive(Clone, Debug)]
 pub(super) struct Plan {
     pub(super) mode: Mode,
+    /// Set if the servers have an outage buffer.
+    pub(super) outage: Option<OutageScenario>,
     pub(super) machines: usize,
     /// The kinds of faults in this run. A kind that is listed twice is twice as likely.
     pub(super) fault_kinds: Vec<FaultKind>,
@@ -164,8 +166,35 @@ pub(super) struct Plan {
     pub(super) ends_at: Duration,
 }
 
+/// What happens in [`Mode::Outage`], besides the loss of the database.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum OutageScenario {
+    RandomFaults,
+    /// See [`super::outage_responses`].
+    Scripted,
+    /// Everything that happens in [`Mode::Providers`].
+    FailingProviders,
+}
+
 impl Plan {
     pub(super) fn new(seed: u64, mode: Mode, rng: &Rng) -> Self {
+        if mode != Mode::Outage {
+            return Self::of_mode(seed, mode, rng);
+        }
+        let (scenario, mode) = match seed % 5 {
+            0 => (OutageScenario::FailingProviders, Mode::Providers),
+            1 | 3 => (OutageScenario::Scripted, mode),
+            _ => (OutageScenario::RandomFaults, mode),
+        };
+        let plan = Self { outage: Some(scenario), ..Self::of_mode(seed, mode, rng) };
+        if scenario == OutageScenario::Scripted {
+            Self { monitors: 0, buffer_bytes: 1 << 20, ..plan }
+        } else {
+            plan
+        }
+    }
+
+    fn of_mode(seed: u64, mode: Mode, rng: &Rng) -> Self {
         let kinds: &[FaultKind] = if mode == Mode::Outage { &OUTAGE_MODE_FAULTS } else { &FAULT_KINDS };
         let mut fault_kinds: Vec<_> = kinds.iter().copied().filter(|_| rng.permille(450)).collect();
         for _ in 0..2 {
@@ -200,6 +229,7 @@ impl Plan {
         };
         Self {
             mode,
+            outage: None,
             entry_bytes_max,
             bundle_max,
             machines: if mode == Mode::Providers { 1 + rng.index(3) } else { 3 },

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
 use pd_base::clock::{SharedClock, within};
 use pd_base::ids::SharedIds;
 use pd_domain::decide::input::Input;
@@ -16,32 +16,32 @@ use pd_domain::state::State;
 use pd_domain::system::budget::Budget;
 use pd_domain::user::Channel;
 use pd_pipeline::incidents::Incidents;
-use pd_pipeline::ingest::{self, Admission, CommandIntake, EventIntake, LatestState, Limits, Writer};
+use pd_pipeline::ingest::{self, Admission, CommandIntake, EventIntake, Limits, Writer};
 use pd_pipeline::notify::compose::Links;
 use pd_pipeline::notify::dispatcher::{Deps, dispatcher};
 use pd_pipeline::notify::stage::Notify;
-use pd_pipeline::notify::stage_progress;
 use pd_pipeline::notify::transport::Transport;
-use pd_pipeline::overload::StageProgress;
-use pd_pipeline::pacer::{self, Job, Pace, Pacer};
+use pd_pipeline::pacer::{self, Job, Pacer};
 use pd_pipeline::purge;
 use pd_pipeline::stage::{
     self, Handle, Loop, NoCrashMarker, PeerSettings, ProcessEnv, ReadBarrier, Replica, Settings, Sharing,
     Stage, Wakeup,
 };
 use pd_store::archive::Archive;
-use pd_store::journal::{JournalName, JournalStore, Seq};
+use pd_store::journal::{JournalName, JournalStore};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
+use super::background_tasks;
 use super::clock::ProcessClock;
 use super::gate::Gate;
 use super::installation::keyring;
+use super::peer_network::PeerLinks;
 use super::plan::Mode;
+use super::process_adapters::{LatestReplica, ObservedJob};
 use super::providers::Provider;
 use super::simulation_run::{Intake, Process, SimulationRun, StageHandles, machine_name};
-use super::{background_tasks, outages};
 
 /// How long a server that is shutting down waits for in-flight messages. `STAGE_DRAIN` is how long it waits for the
 /// intakes and stages.
@@ -175,7 +175,7 @@ async fn run_process(simulation: Arc<SimulationRun>, machine: usize, process: Pr
     let number = u32::try_from(machine).unwrap_or(u32::MAX);
     let intakes: Arc<dyn JournalStore> = Arc::new(simulation.intakes.handle(number));
     let stages: Arc<dyn JournalStore> = Arc::new(simulation.stages.handle(number));
-    let env = ProcessEnv {
+    let mut env = ProcessEnv {
         clock,
         ids,
         process: process.id,
@@ -184,11 +184,11 @@ async fn run_process(simulation: Arc<SimulationRun>, machine: usize, process: Pr
         notify: stages,
         shutdown: CancellationToken::new(),
     };
-    let has_buffer = simulation.plan.mode == Mode::Outage;
+    let links = simulation.plan.outage.map(|_| PeerLinks::connect(&simulation, machine, &mut env));
     // A server with an outage buffer can start during an outage, and loads its state later.
     let mut incidents_state = None;
     let mut notify_state = None;
-    if !has_buffer {
+    if links.is_none() {
         let Some(incidents) =
             load_replica::<Incidents>(&simulation, machine, &env, JournalName::incidents()).await
         else {
@@ -229,7 +229,7 @@ async fn run_process(simulation: Arc<SimulationRun>, machine: usize, process: Pr
     let restored = simulation.machine(machine, |host| host.restored);
     let Some(epoch) = tasks.run_until(begin_epoch(&env, &incidents, restored)).await else { return };
     simulation.machine(machine, |host| host.restored = false);
-    let state = incidents.state.clone();
+    let state = incidents.view();
     let channels = simulation.plan.channels().iter();
     let transports: BTreeMap<_, _> = channels
         .map(|channel| (*channel, provider(&simulation, machine, &process, &env, *channel)))
@@ -241,10 +241,10 @@ async fn run_process(simulation: Arc<SimulationRun>, machine: usize, process: Pr
         keyring: keyring(),
         links: Links::new("https://pd.example.org"),
         incidents: Arc::new(move || Arc::clone(&state.borrow())),
-        transports: transports.clone(),
+        transports,
     });
     let (mut notify_loop, notify) = stage_loop(
-        Notify::new(dispatcher, incidents_wakeup.clone(), epoch).with_peers(DEFER_FOR),
+        Notify::new(dispatcher.clone(), incidents_wakeup.clone(), epoch).with_peers(DEFER_FOR),
         env.clone(),
         Settings { append_interval: Duration::from_millis(1), sharing, ..limits },
         notify_wakeup,
@@ -258,9 +258,11 @@ async fn run_process(simulation: Arc<SimulationRun>, machine: usize, process: Pr
         }
     });
     let (_publish_closed, closed) = watch::channel(None);
-    let mut buffer = None;
-    if has_buffer {
-        buffer = Some(outages::open_buffer(&simulation, machine, &env, incidents.state.clone()).await);
+    let (mut buffer, mut outage) = (None, None);
+    if let Some(links) = links {
+        let (opened, handler, task) = links.open(&simulation, &process, &env, view.clone(), dispatcher).await;
+        (buffer, outage) = (Some(opened), Some(handler));
+        tasks.push(TaskKind::Stages, task.map(Ok));
     }
     let intake_deps = ingest::Deps {
         store: Arc::clone(&env.intakes),
@@ -276,7 +278,7 @@ async fn run_process(simulation: Arc<SimulationRun>, machine: usize, process: Pr
             notify: notify.clone(),
         }),
         closed,
-        buffer: buffer.clone(),
+        buffer,
     };
     let intake = tasks
         .run_until(ingest::register(&intake_deps))
@@ -325,7 +327,10 @@ async fn run_process(simulation: Arc<SimulationRun>, machine: usize, process: Pr
         Ok(())
     });
     let sending = CancellationToken::new();
-    let sends = sends.run(notify.local.clone(), sending.clone());
+    let sends = match outage.clone() {
+        Some(outage) => outage.send(sends, sending.clone()).boxed(),
+        None => sends.run(notify.local.clone(), sending.clone()).boxed(),
+    };
     tasks.push(TaskKind::Sends, async {
         sends.await;
         Ok(())
@@ -337,10 +342,8 @@ async fn run_process(simulation: Arc<SimulationRun>, machine: usize, process: Pr
         stop.run_until_cancelled(migrating.migrate_legacy_data()).await;
         Ok(())
     });
-    if let Some(buffer) = buffer {
-        let messenger = outages::messenger(machine, &env, transports);
-        let running =
-            pd_pipeline::outage::run(buffer, intake_deps.clone(), command_intake.clone(), messenger);
+    if let Some(outage) = outage.clone() {
+        let running = outage.write_to_store(intake_deps.clone(), command_intake.clone());
         let stop = process.stop.clone();
         tasks.push(TaskKind::Work, async move {
             stop.run_until_cancelled(running).await;
@@ -352,6 +355,7 @@ async fn run_process(simulation: Arc<SimulationRun>, machine: usize, process: Pr
         events: ingest::router(translated.clone()),
         translated,
         commands: command_intake,
+        outage,
         stages: view,
         clock: Arc::clone(&env.clock),
         gate: process.gate.clone(),
@@ -445,56 +449,4 @@ fn provider(
         clock: Arc::clone(&env.clock),
         channel,
     })
-}
-
-/// A wrapper that reports a job's rounds to the checker.
-struct ObservedJob {
-    job: Box<dyn Job>,
-    simulation: Arc<SimulationRun>,
-    process: Uuid,
-}
-
-impl Job for ObservedJob {
-    fn name(&self) -> &'static str {
-        self.job.name()
-    }
-
-    fn every(&self) -> Duration {
-        self.job.every()
-    }
-
-    fn round<'a>(&'a mut self, pace: &'a mut Pace) -> BoxFuture<'a, Result<(), pacer::Error>> {
-        Box::pin(async move {
-            let name = self.name();
-            let every = self.every();
-            self.simulation.check(|check, trace| check.check_round_start(trace, self.process, name));
-            let result = self.job.round(pace).await;
-            self.simulation.check(|check, _| check.record_round_end(self.process, name, every));
-            result
-        })
-    }
-}
-
-/// Provides the latest state by waiting until the replica has caught up with the journal, as the server does.
-struct LatestReplica {
-    barrier: ReadBarrier,
-    incidents: Handle<Incidents>,
-    notify: Handle<Notify>,
-}
-
-impl LatestState for LatestReplica {
-    fn latest(&self) -> BoxFuture<'_, Option<Arc<State>>> {
-        Box::pin(async move {
-            self.barrier.wait().await.ok()?;
-            Some(Arc::clone(&self.incidents.state.borrow()))
-        })
-    }
-
-    fn consumed(&self, log: &JournalName) -> Seq {
-        self.incidents.consumed(log)
-    }
-
-    fn stage_progress(&self, log: &JournalName) -> StageProgress {
-        stage_progress(&self.incidents, &self.notify, log)
-    }
 }

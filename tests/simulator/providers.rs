@@ -12,7 +12,7 @@ use tokio::sync::oneshot;
 use uuid::Uuid;
 
 use super::gate::Gate;
-use super::plan::Mode;
+use super::plan::{Mode, OutageScenario};
 use super::simulation_run::{SimulationRun, machine_name};
 use super::{people, reply_providers, responders};
 
@@ -21,11 +21,6 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// Returns a message's ID. The ID is always set, because providers receive only messages that have been claimed.
 pub(super) fn id_of(message: &Message) -> NotificationId {
     message.id.expect("a claim names its message")
-}
-
-/// Whether this message is an outage page or an all-clear. Such messages have no claim and use a reserved epoch.
-fn is_from_buffer(message: &Message) -> bool {
-    id_of(message).page().epoch() == u32::MAX
 }
 
 /// How a provider fails. The counts are per 1,000 messages.
@@ -82,12 +77,14 @@ impl Transport for Provider {
             let process_id = self.process;
             let known = self.simulation.machine(self.machine, |state| {
                 let process = state.process.as_ref().filter(|process| process.id == process_id)?;
-                process.stages.as_ref().map(|view| view.incidents.state.borrow().clone())
+                process.stages.as_ref().map(|view| view.incidents.view().borrow().clone())
             });
+            // The journals have no claim for a message that is sent from a local state.
+            let is_local = known.as_ref().is_some_and(|state| state.outages.is_local())
+                || id_of(message).page().is_local();
             self.simulation.check(|check, trace| {
-                if is_from_buffer(message) {
-                    check.check_outage_send(trace, (self.machine, process_id), self.channel, message);
-                } else {
+                check.record_page(trace, self.machine, self.channel, message);
+                if !is_local {
                     check.check_send(trace, process_id, (self.channel, message), now, known.as_deref());
                 }
             });
@@ -172,13 +169,11 @@ async fn deliver(
             return;
         }
         _ => {
-            if is_from_buffer(&message) {
-                simulation.check(|check, trace| check.check_outage_accepted(trace, &message));
-            } else {
-                simulation.check(|check, trace| check.check_accepted(trace, process, channel, &message));
-                if simulation.plan.mode != Mode::Providers {
-                    responders::on_message(&simulation, &rng, channel, &message);
-                }
+            simulation.check(|check, trace| check.check_accepted(trace, process, channel, &message));
+            if simulation.plan.mode != Mode::Providers
+                && simulation.plan.outage != Some(OutageScenario::Scripted)
+            {
+                responders::on_message(&simulation, &rng, channel, &message);
             }
             let receipt = match simulation.plan.mode {
                 Mode::Replies => people::on_message(&simulation, &rng, channel, &message),

@@ -63,6 +63,8 @@ pub(super) struct Machine {
     pub(super) process: Option<Process>,
     /// Holds the machine's outage buffer, which survives process restarts.
     pub(super) disk: MemoryStore,
+    /// Whether the machine cannot reach the other machines.
+    pub(super) is_isolated: bool,
     /// Number of processes that have been started on this machine.
     pub(super) process_count: u32,
     /// Whether a backup has been restored. If so, a new epoch must begin. The real server records this with a
@@ -91,6 +93,8 @@ pub(super) struct Intake {
     /// Accepts events that were translated from formats other than Events API v2.
     pub(super) translated: EventIntake,
     pub(super) commands: CommandIntake,
+    /// Responds to other servers.
+    pub(super) outage: Option<Arc<pd_pipeline::outage::Outage>>,
     pub(super) stages: StageHandles,
     pub(super) clock: SharedClock,
     pub(super) gate: Gate,
@@ -118,6 +122,7 @@ impl SimulationRun {
             clock: MachineClock::new(Arc::clone(&clock), plan.offset(&rng), plan.drift(&rng)),
             process: None,
             disk: MemoryStore::with_faults(disk_latency, Arc::clone(&clock)),
+            is_isolated: false,
             process_count: 0,
             restored: false,
         };

@@ -53,7 +53,7 @@ async fn page(cx: &RequestContext) -> Result<(Vec<LoadedIncident>, Page), Error>
     };
     let start = (paging.offset as usize).saturating_sub(open.len());
     let end = paging.end().saturating_sub(open.len());
-    let archived = match filter::for_archive(&incident_filter) {
+    let archived = match filter::for_archive(&incident_filter).filter(|_| cx.deps().has_archive()) {
         None => Vec::new(),
         Some(filter) if !incident_filter.priorities.is_empty() => {
             let needed = if paging.count_total || sort != NEWEST_FIRST { usize::MAX } else { end + 1 };
@@ -68,7 +68,7 @@ async fn page(cx: &RequestContext) -> Result<(Vec<LoadedIncident>, Page), Error>
                 // on the page.
                 total += cx.deps().archive.count(&filter).await?;
             }
-            archived_rows(cx, &filter, sort, &live, end + 1).await?
+            cx.deps().unless_outage(archived_rows(cx, &filter, sort, &live, end + 1)).await?
         }
     };
     let (rest, has_more_rows) = merge(live, archived, sort, start, end);

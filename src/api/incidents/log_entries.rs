@@ -112,7 +112,7 @@ async fn newest_page<T: Named + Serialize>(
     let max = if paging.count_total { TOTAL_MAX } else { paging.end() + 1 };
     let mut search = Search::new(&cx.state, &*cx.deps().archive, &entry_filter, cursor, max);
     search.add_live();
-    let stopped_at = search.add_archived().await?;
+    let stopped_at = if cx.deps().has_archive() { search.add_archived().await? } else { None };
     if let Some(stopped_at) = stopped_at {
         if cursor.is_some() {
             // The next page resumes the search and returns these entries in their proper order.

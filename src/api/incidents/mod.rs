@@ -197,6 +197,12 @@ impl RequestContext {
         if let Some(incident) = self.state.incidents.get(&number) {
             return Ok(Some(LoadedIncident::Live(incident.clone())));
         }
+        if !self.deps().has_archive() {
+            let reason = format!(
+                "this server does not have incident #{number}, and cannot look it up without its database"
+            );
+            return Err(Error::unavailable(reason, std::time::Duration::from_secs(1)));
+        }
         // Read the latest version from the archive, because another server may have just added a note.
         let closed = self.deps().archive.get_latest(number).await?;
         Ok(closed.map(|closed| LoadedIncident::Archived(Box::new(closed))))

@@ -105,6 +105,9 @@ fn changes(incident: &Incident) -> Vec<RecentChange> {
 /// Returns the archived incidents that may be earlier occurrences: the latest ones with the same key, and the
 /// latest ones on the same service.
 async fn archived_candidates(cx: &RequestContext, incident: &Incident) -> Result<Vec<LoadedIncident>, Error> {
+    if !cx.deps().has_archive() {
+        return Ok(Vec::new());
+    }
     let archive = &cx.deps().archive;
     let newest_first = Sort { descending: true, ..Sort::default() };
     let mut filter =

@@ -130,8 +130,14 @@ pub(super) async fn load(
     if let Some(incident) = state.incidents.get(&number) {
         return Ok(LoadedIncident::Live(Arc::clone(incident)));
     }
+    const UNKNOWN: &str =
+        "is not known to this server during the database outage, and may still be paging; try again";
+    if !deps.has_archive() {
+        return Err(UNKNOWN);
+    }
     match within(&*deps.clock, ARCHIVE_TIMEOUT, deps.archive.get(number)).await {
         Some(Ok(Some(closed))) => Ok(LoadedIncident::Archived(Box::new(closed))),
+        Some(Ok(None)) | Some(Err(_)) | None if state.outages.is_reserved(number) => Err(UNKNOWN),
         Some(Ok(None)) => Err("was resolved and is no longer stored"),
         Some(Err(_)) | None => Err("was resolved; the archive is currently unavailable"),
     }

@@ -1,4 +1,4 @@
-//! Detects whether any server may have sent outage pages that are not in the shared state yet.
+//! Detects whether another server may have sent pages that this one does not know about.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,15 +25,13 @@ impl Servers {
     pub(super) fn may_have_paged(&self, now: Timestamp) -> bool {
         let own = Arc::clone(&self.own.borrow());
         let reports = Arc::clone(&self.peers.borrow());
-        let mut peers = reports.iter().filter(|report| report.process.process != own.process);
-        has_unrecorded_pages(&own) || peers.any(|report| peer_may_have_paged(report, now))
+        // A server that can be reached shares its pages.
+        let reachable = own.buffer.as_ref().map(|buffer| &buffer.reachable_peers[..]).unwrap_or_default();
+        let mut peers = reports
+            .iter()
+            .filter(|report| report.process.node != own.node && !reachable.contains(&report.process.node));
+        peers.any(|report| peer_may_have_paged(report, now))
     }
-}
-
-/// Whether the server has sent outage pages that are not recorded yet. The buffer's space is freed only after the
-/// outage has been recorded, so a nonempty buffer means that the pages are still unrecorded.
-fn has_unrecorded_pages(server: &Process) -> bool {
-    server.buffer.as_ref().is_some_and(|buffer| buffer.bytes > 0 && buffer.outage_pages > 0)
 }
 
 /// Whether a peer may have sent outage pages. A server that is cut off from the database cannot report its status,
@@ -43,7 +41,7 @@ fn peer_may_have_paged(report: &ProcessReport, now: Timestamp) -> bool {
     let server = &report.process;
     let can_buffer = server.buffer.as_ref().is_some_and(|buffer| buffer.enabled);
     let may_be_cut_off = can_buffer && !server.has_exited && age > SILENT_AFTER;
-    age < GONE_AFTER && (may_be_cut_off || has_unrecorded_pages(server))
+    age < GONE_AFTER && may_be_cut_off
 }
 
 #[cfg(test)]
@@ -52,29 +50,29 @@ mod tests {
 
     use super::*;
 
-    fn server(id: &str, bytes: u64, has_exited: bool) -> Process {
-        let buffer = Some(Buffer { enabled: true, bytes, outage_pages: 1, ..Buffer::default() });
-        Process { process: id.to_owned(), buffer, has_exited, ..Process::default() }
+    fn server(node: &str, has_exited: bool) -> Process {
+        let buffer =
+            Some(Buffer { enabled: true, reachable_peers: vec!["c".to_owned()], ..Buffer::default() });
+        Process { node: node.to_owned(), buffer, has_exited, ..Process::default() }
     }
 
     #[test]
-    fn outage_pages_are_assumed_if_buffer_is_nonempty_or_peer_is_silent() {
+    fn unknown_pages_are_assumed_if_a_peer_is_silent_and_unreachable() {
         let now = Timestamp::from_millis(1_800_000_000_000);
-        for (own_bytes, peer, silent_seconds, expected) in [
-            (0, server("b", 0, false), 10, false),
-            (9, server("b", 0, false), 10, true),
-            (0, server("b", 9, false), 10, true),
-            (0, server("b", 0, false), 40, true),
-            (0, server("b", 0, true), 40, false),
-            (0, server("b", 0, false), 100_000, false),
-            (0, server("a", 0, false), 40, false),
+        for (peer, silent_seconds, expected) in [
+            (server("b", false), 10, false),
+            (server("b", false), 40, true),
+            (server("c", false), 40, false),
+            (server("b", true), 40, false),
+            (server("b", false), 100_000, false),
+            (server("a", false), 40, false),
         ] {
             let told_at = now.minus(Duration::from_secs(silent_seconds)).to_iso();
             let servers = Servers {
-                own: watch::channel(Arc::new(server("a", own_bytes, false))).1,
+                own: watch::channel(Arc::new(server("a", false))).1,
                 peers: watch::channel(Arc::new(vec![ProcessReport { process: peer.clone(), told_at }])).1,
             };
-            assert_eq!(servers.may_have_paged(now), expected, "{own_bytes} {silent_seconds} {peer:?}");
+            assert_eq!(servers.may_have_paged(now), expected, "{silent_seconds} {peer:?}");
         }
     }
 }

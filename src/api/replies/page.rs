@@ -250,7 +250,7 @@ fn authenticate(api: &Api, token: &str, request: &Request) -> Result<TokenHolder
             Notice::new(heading, format!("{why} Use the link in your latest notification, or run pd show.")),
         )
     };
-    let Some(grant) = api.deps.keyring.read_reply_token(token) else {
+    let Some(mut grant) = api.deps.keyring.read_reply_token(token) else {
         let heading = "Invalid link";
         if exceeds_invalid_link_limit(api, request) {
             let text = "Too many invalid links were opened from your network. Try again in a minute.";
@@ -258,7 +258,9 @@ fn authenticate(api: &Api, token: &str, request: &Request) -> Result<TokenHolder
         }
         return Err(deny(StatusCode::FORBIDDEN, heading, INVALID_TOKEN));
     };
-    match grant.owner(&api.deps.answers().state(), api.deps.clock.now()) {
+    let state = api.deps.answers().state();
+    grant.incidents = state.without_duplicates(&grant.incidents);
+    match grant.owner(&state, api.deps.clock.now()) {
         Ok(user) => Ok(TokenHolder { user: Arc::clone(user), grant }),
         Err(why @ ReplyRejection::Removed) => {
             Err(deny(StatusCode::GONE, "This link is no longer valid", &rejection_text(&why)))

@@ -131,6 +131,10 @@ impl Polling {
     /// Records a change to the polling state. If the change cannot be recorded, the only cost is extra requests; no
     /// replies are lost.
     async fn change(&self, name: &str, change: PollChange) {
+        // During a database outage, the server that pages polls every provider.
+        if self.intake.state().outages.is_local() {
+            return;
+        }
         let operation = Operation::ChangePoll { provider: name.into(), change };
         if let Err(error) = self.intake.commands.submit(Actor::SERVER, None, operation).await {
             tracing::warn!(provider = name, %error, "failed to record reply polling state");

@@ -142,7 +142,7 @@ fn disruption_miss(disruption: &Disruption) -> Miss {
         DisruptionKind::Unavailable { reason } => {
             ("unavailable", "no server could store events".to_owned(), reason.to_string())
         }
-        DisruptionKind::Buffered { events, outage_pages } => {
+        DisruptionKind::Buffered { events, outage_pages, .. } => {
             let summary = format!(
                 "{} buffered {} and sent {}",
                 disruption.node,

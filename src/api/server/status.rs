@@ -73,7 +73,7 @@ fn counts(state: &State) -> IncidentCounts {
         held: open.held,
         unreached: state.reached_nobody.len() as u64,
         resolved: all.saturating_sub(open.triggered + open.acknowledged + open.held),
-        opened: state.incidents_total,
+        opened: state.incidents_opened(),
     }
 }
 

@@ -60,7 +60,7 @@ impl Resource for Service {
     async fn add_archived(cx: &RequestContext, services: &mut [wire::Service]) {
         let ids = services.iter().filter_map(|service| service.head.id.parse().ok());
         let (mut last, missing) = last_incidents(&cx.state, ids.collect());
-        if !missing.is_empty() {
+        if !missing.is_empty() && cx.deps().has_archive() {
             let missing: Vec<ServiceId> = missing.into_iter().collect();
             last.extend(cx.deps().archive.latest(&missing).await.unwrap_or_default());
         }

@@ -157,6 +157,7 @@ impl View<'_> {
         let reference = self.nested_reference("incident", "incidents", id, summary.as_deref());
         let html_url = Some(self.incident_page(into));
         Some(wire::ResolveReason {
+            duplicate: incident.duplicate_of().is_some(),
             kind: "merge_resolve_reason".to_owned(),
             incident: Some(Reference { html_url, ..reference }),
         })

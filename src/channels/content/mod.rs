@@ -111,7 +111,7 @@ impl Content {
                 (None, Some(format!("Times are in {zone}. Run `pd oncall` to see who is on call.")))
             }
             MessageKind::OptedOut => (None, Some("Your reply did not affect any incidents.".to_owned())),
-            MessageKind::Notice(notice) | MessageKind::OutagePage(notice) => {
+            MessageKind::Notice(notice) => {
                 let text = notice
                     .url
                     .iter()

@@ -40,26 +40,25 @@ pub(super) fn message_id(message: &Message) -> String {
 fn id(message: &Message, about: &AboutIncident) -> String {
     let Purpose::Event(event) = about.purpose else { return message_id(message) };
     let entry = about.entry.as_ref().map_or(&about.id, |about| &about.id);
-    format!("{entry}-{}-{}", message.id.map_or(0, |id| id.page().epoch()), event.part)
+    // During a database outage, two servers may have different entries at one position of the timeline.
+    let scope = message
+        .id
+        .map(|id| id.page())
+        .map_or(0, |page| if page.is_local() { page.n() } else { page.epoch().into() });
+    format!("{entry}-{scope}-{}", event.part)
 }
 
 /// Builds the body for a message that is not about an incident, such as a test.
 pub(super) fn ping(message: &Message) -> webhook::Body {
-    // An outage page has its own event type, because receivers ignore pings.
-    let (event_type, text) = match &message.kind {
-        MessageKind::OutagePage(page) => {
-            ("pd.outage_page", format!("{}\n{}", page.headline, page.lines.join("\n")))
-        }
-        MessageKind::Shift(_) | MessageKind::OptedOut | MessageKind::Notice(_) => {
-            ("pagey.ping", notice_line(message))
-        }
-        _ if confirm_url(message).is_some() => ("pagey.ping", notice_line(message)),
-        MessageKind::Incidents(_) | MessageKind::Test { .. } => ("pagey.ping", "Hello from pd!".to_owned()),
+    let text = match &message.kind {
+        MessageKind::Shift(_) | MessageKind::OptedOut | MessageKind::Notice(_) => notice_line(message),
+        _ if confirm_url(message).is_some() => notice_line(message),
+        MessageKind::Incidents(_) | MessageKind::Test { .. } => "Hello from pd!".to_owned(),
     };
     webhook::Body {
         event: webhook::Event {
             id: message_id(message),
-            event_type: event_type.to_owned(),
+            event_type: "pagey.ping".to_owned(),
             resource_type: "pagey".to_owned(),
             occurred_at: message.at.to_iso_millis(),
             agent: None,

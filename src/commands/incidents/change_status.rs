@@ -294,10 +294,23 @@ pub(crate) async fn find_all(
     client: &Client,
     names: &[String],
 ) -> Vec<Result<Typed<Incident>, pd_client::Error>> {
-    futures_util::stream::iter(names.iter().map(|name| client.find_incident(name)))
+    futures_util::stream::iter(names.iter().map(|name| find_kept(client, name)))
         .buffered(CONCURRENT_LOOKUPS)
         .collect()
         .await
+}
+
+/// Looks up an incident. If it turned out to be a duplicate after a database outage, returns the one that was kept,
+/// so that the number from a page keeps working.
+async fn find_kept(client: &Client, name: &str) -> Result<Typed<Incident>, pd_client::Error> {
+    const DUPLICATES_MAX: usize = 10;
+    let mut incident = client.find_incident(name).await?;
+    for _ in 0..DUPLICATES_MAX {
+        let Some(reason) = incident.resolve_reason.as_ref().filter(|reason| reason.duplicate) else { break };
+        let Some(kept) = reason.incident.as_ref().map(|kept| kept.id.clone()) else { break };
+        incident = client.find_incident(&kept).await?;
+    }
+    Ok(incident)
 }
 
 /// Sets the status of the named incidents. In a dry run, only prints what would change.

@@ -56,7 +56,7 @@ pub(crate) enum ConnectionChange {
     },
     /// The server has no stream, so it is polled.
     Polling,
-    /// The server cannot reach its database and is buffering events. Buffered events have not opened incidents yet.
+    /// The server cannot reach its database.
     DatabaseDown,
     DatabaseBack,
 }
@@ -74,11 +74,9 @@ impl ConnectionChange {
                 format!("this server has no event stream; polling every {seconds} seconds")
             }
             Self::DatabaseDown => {
-                "the server cannot reach its database; run `pd status` to see the buffered alerts".to_owned()
+                "the server cannot reach its database, but paging continues; see `pd status`".to_owned()
             }
-            Self::DatabaseBack => {
-                "the database is back, and the buffered alerts have been replayed".to_owned()
-            }
+            Self::DatabaseBack => "the database is back".to_owned(),
         }
     }
 }
@@ -173,7 +171,11 @@ impl Updates {
                 (self.filter.entries && matches_filter(&entry.incident.id)).then_some(Update::Entry(entry))
             }
             Change::Status(status) => {
-                let is_buffering = status.process.buffer.as_ref().is_some_and(|buffer| buffer.events > 0);
+                let is_buffering = status
+                    .process
+                    .buffer
+                    .as_ref()
+                    .is_some_and(|buffer| buffer.mode.is_cut_off() || buffer.events > 0);
                 let change = if is_buffering {
                     ConnectionChange::DatabaseDown
                 } else {

@@ -12,7 +12,7 @@ use pd_wire::{endpoints, param};
 use super::{priorities, view};
 use crate::error::{CliError, Exit};
 use crate::lookup;
-use crate::server::status::buffer::warn_of_buffered_alerts;
+use crate::server::status::buffer::warn_of_outage;
 use crate::session::Session;
 use crate::time_args::{Direction, ZoneArgs};
 
@@ -98,14 +98,9 @@ pub struct Args {
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let result = list(session, args).await;
-    // A server that was restarted during a database outage cannot list incidents, and responds with 503. It may
-    // still hold buffered alerts that the user should be warned about.
-    let is_loading = result.as_ref().is_err_and(|error| {
-        matches!(error.downcast_ref(), Some(pd_client::Error::Unavailable { status: 503, .. }))
-    });
-    if session.saw_stale() || is_loading {
+    if session.saw_stale() {
         let client = session.client().await?;
-        warn_of_buffered_alerts(session, &client).await;
+        warn_of_outage(session, &client).await;
     }
     result
 }

@@ -147,7 +147,8 @@ fn incident_and_stage_lines(status: &Status, verbose: bool) -> String {
     // Even a new installation has one journal entry. Position 0 therefore means that this server has not loaded its
     // data, either because it is still starting or because it started during an outage.
     let is_loading = process.stages.iter().any(|stage| stage.name == "incidents" && stage.position == 0);
-    if is_loading && !process.health.ready {
+    let has_local_state = process.buffer.as_ref().is_some_and(|buffer| buffer.mode.is_cut_off());
+    if is_loading && !process.health.ready && !has_local_state {
         return "incidents: unknown until the server has loaded its data\n".to_owned();
     }
     let IncidentCounts { triggered, acknowledged, held, unreached, resolved, opened } = status.incidents;

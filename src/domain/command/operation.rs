@@ -364,6 +364,10 @@ pub enum Operation {
         worth_it: bool,
     },
     AdvanceForward(Box<Progress>),
+    /// Reserves the incident numbers that a server uses during a database outage. Since format 8.
+    ReserveNumbers {
+        node: Arc<str>,
+    },
     /// Interpret a user's reply and act on it.
     ReceiveAnswer(Box<Reply>),
     /// Record that someone texted STOP or START.

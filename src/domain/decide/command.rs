@@ -10,7 +10,6 @@ use super::on_call::{history, moved_shifts};
 use crate::access::actor::Actor;
 use crate::command::{Command, CommandOutput, CommandResult, Operation, Rejection, min_format};
 use crate::decide::access::{administrators, credentials, secrets, sign_in, token};
-use crate::decide::check;
 use crate::decide::configuration::{audit, configure, object, tag};
 use crate::decide::events::rule_commands;
 use crate::decide::incidents::{incident, merge, notes, rating, responders, snooze, status_update, undo};
@@ -19,6 +18,7 @@ use crate::decide::on_call::{calendar, cover, feed, override_actions, policy, ro
 use crate::decide::services::{dependency, heartbeat, integration, maintenance, service};
 use crate::decide::system::bootstrap;
 use crate::decide::users::{contact_method, device, notification_rule, offboarding, preferences, team, user};
+use crate::decide::{check, outage};
 use crate::fact::Fact;
 use crate::format;
 use crate::incident::action::ActionKind;
@@ -123,7 +123,11 @@ pub(crate) fn execute_for(
         return Err(check::invalid("this installation has not been set up yet"));
     }
     min_format::check(operation.min_format(), draft.state.format)?;
+    if draft.state.outages.is_local() {
+        outage::check_operation(&draft.state, user, operation).map_err(check::invalid)?;
+    }
     match operation {
+        Operation::ReserveNumbers { node } => Ok(outage::numbers::reserve(draft, node)),
         Operation::Bootstrap(setup) => bootstrap::bootstrap(draft, setup),
         Operation::EnableFormat { format } => enable_format(draft, *format),
         Operation::RevokeLinks => secrets::revoke_links(draft),

@@ -93,7 +93,8 @@ impl Draft {
     /// Shifts future incident IDs so that they cannot collide with those of incidents lost in a restore.
     pub(super) fn shift_incident_ids(&mut self) {
         if let Some(account) = self.state.account.as_ref().filter(|_| self.state.has_format_8()) {
-            let shift = account.long_ids().next_shift(self.next_incident_number(), self.now);
+            let shift =
+                account.long_ids().next_shift(IncidentNumber::new(self.state.incidents_total + 1), self.now);
             self.emit(Fact::IncidentIdsShifted(shift));
         }
     }
@@ -127,8 +128,14 @@ impl Draft {
         self.incident(number).filter(|incident| incident.is_open())
     }
 
+    /// Returns the time to record for the effect of an event. During a database outage, events may wait for a
+    /// while, and what they did is later compared with what happened on other servers.
+    pub(super) fn event_time(&self, accepted_at: Timestamp) -> Timestamp {
+        if self.state.outages.is_local() { accepted_at.min(self.now) } else { self.now }
+    }
+
     pub(super) fn next_incident_number(&self) -> IncidentNumber {
-        IncidentNumber::new(self.state.incidents_total + 1)
+        self.state.outages.next_number(self.state.incidents_total)
     }
 
     /// Returns the IDs for the next configuration objects, in order. Emit the facts that create these objects

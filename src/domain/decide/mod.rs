@@ -48,7 +48,6 @@ pub use incidents::archived::{AmendedIncident, amend_archived};
 pub use notifications::information::{audience_channels, audience_users};
 pub use paging::escalation::first_level_users;
 pub use paging::page::notice_methods;
-pub(crate) use paging::page::spare_contacts;
 pub use system::clock::has_timers_to_correct;
 pub use timers::TIMERS_MAX;
 

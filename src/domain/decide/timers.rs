@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use pd_base::mutants::{self, Mutant};
+
 use super::draft::Draft;
 use super::events;
 use super::incidents::{acknowledgement, handover, urgency};
@@ -20,6 +22,9 @@ pub const TIMERS_MAX: usize = 256;
 const LATE_AFTER: Duration = Duration::from_secs(60);
 
 pub(super) fn decide(draft: &mut Draft) {
+    if draft.state.outages.is_local() && mutants::is(Mutant::OutageTimersStopped) {
+        return;
+    }
     // Process maintenance windows first. When a window moves to its next occurrence, the timers of the incidents
     // that it held can become due.
     super::services::maintenance::process_due_windows(draft);

@@ -22,7 +22,7 @@ use crate::notification::page::UserPaged;
 use crate::state::State;
 
 pub(super) fn open(state: &mut State, opened: &IncidentOpened) {
-    state.incidents_total = state.incidents_total.max(opened.number.get());
+    super::outage::use_number(state, opened.number);
     let mut incident = Incident::new(opened);
     let (agent, alert) = match &opened.cause {
         Cause::Event { integration, .. } => (Agent::Integration(*integration), Some(0)),

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use imbl::OrdMap;
 use pd_base::time::Timestamp;
 
 use crate::id::{IncidentNumber, ServiceId, UserId};
@@ -101,8 +102,46 @@ pub(crate) fn insert_incident(state: &mut State, incident: Arc<Incident>) {
     state.incidents.insert(number, incident);
 }
 
+/// Reverts [`insert_incident`].
+pub(super) fn remove_incident(state: &mut State, number: IncidentNumber) -> Option<Arc<Incident>> {
+    let incident = state.incidents.remove(&number)?;
+    let service = incident.service;
+    for alert in &incident.alerts {
+        remove_key(&mut state.open_alerts, &(alert.integration, alert.dedup_key.clone()), number);
+        state.closed_alerts.remove(&(alert.integration, alert.dedup_key.clone(), number));
+    }
+    if let Some(key) = &incident.incident_key {
+        remove_key(&mut state.open_keys, &(service, key.clone()), number);
+    }
+    for key in incident.group.iter().flat_map(|group| &group.keys) {
+        remove_key(&mut state.groups, &(service, key.clone()), number);
+    }
+    let keys = IndexKeys::of(&incident);
+    for timer in keys.timers.into_iter().filter_map(|(timer, at)| Some((at?, number, timer))) {
+        state.timers.remove(&timer);
+    }
+    state.timed.remove(&(keys.updated_at, number));
+    update_counts(state, number, service, keys.status, false);
+    if let Some(key) = keys.unreached {
+        state.unreached.remove(key, number);
+    }
+    state.reached_nobody.remove(&number);
+    state.snoozed_groups.remove(&(service, number));
+    for user in awaited_users(&incident) {
+        state.waiting.remove(&(user, number));
+    }
+    Some(incident)
+}
+
+/// Removes a key from an index, unless it belongs to another incident.
+fn remove_key<K: Ord + Clone>(index: &mut OrdMap<K, IncidentNumber>, key: &K, number: IncidentNumber) {
+    if index.get(key) == Some(&number) {
+        index.remove(key);
+    }
+}
+
 /// Changes an incident and updates the timer and count indexes. `at` is the time of the change.
-pub(super) fn change(
+pub(crate) fn change(
     state: &mut State,
     number: IncidentNumber,
     at: Timestamp,

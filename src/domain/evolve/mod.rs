@@ -16,6 +16,7 @@ pub(crate) mod legacy;
 mod merge;
 mod monitoring;
 mod notes;
+mod outage;
 mod pages;
 mod recent;
 mod response;
@@ -36,7 +37,7 @@ use timeline::write;
 
 pub(super) use config::{index_integration, restore_history, set_calendar, set_shift_watch};
 pub(crate) use forward::enqueue_forward;
-pub(super) use index_keys::insert_incident;
+pub(super) use index_keys::{change as change_incident, insert_incident};
 pub use monitoring::PAST_WINDOWS_KEPT;
 pub(super) use monitoring::{insert_heartbeat, insert_window};
 pub use recent::{
@@ -182,6 +183,18 @@ pub fn evolve(state: &mut State, fact: &Fact) {
             alerts::record_overlap(state, number, alert, other_at, at);
         }
         Fact::OutagePageNoted { number, ref page, at } => pages::record_outage_page(state, number, page, at),
+        Fact::NumbersReserved { ref node, reservation } => {
+            state.outages.reservations = state.outages.reservations.alter(|_| reservation, Arc::clone(node));
+        }
+        Fact::IncidentPatched(ref patch) => outage::patch_incident(state, patch),
+        Fact::PagesTransferred(ref transfer) => outage::count_pages(state, transfer),
+        Fact::TriggersHandled(ref handled) => outage::remember_triggers(state, handled),
+        Fact::TriggerReplayed { alert, address, accepted_at } => {
+            outage::replay_trigger(state, alert, address, accepted_at)
+        }
+        Fact::HeartbeatMerged { id, ref beat } => {
+            monitoring::change_beat(state, id, |old| old.clone_from(beat))
+        }
         Fact::AlertAmended { number, alert, ref amended, at } => {
             alerts::amend(state, number, alert, amended, at)
         }

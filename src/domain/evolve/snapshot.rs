@@ -43,6 +43,7 @@ use crate::state::{Account, CommandRecord, Intake, Quarantined, State};
 use crate::system::activity::Disruption;
 use crate::system::audit::Change;
 use crate::system::clock_step::ClockCorrection;
+use crate::system::outage::{HandledTriggers, Reservation};
 use crate::user::User;
 use crate::user::subscription::WeeklyReport;
 use crate::user::team::Team;
@@ -154,6 +155,10 @@ pub enum Record {
     RetryPace(PolicyId, RetryPace),
     /// The timer corrections that are still pending after the clock was set back. Since format 8.
     ClockCorrection(ClockCorrection),
+    /// A server's incident numbers for database outages. Since format 8.
+    Reservation(Arc<str>, Reservation),
+    /// Since format 8.
+    HandledTriggers(HandledTriggers),
 }
 
 /// Totals since the installation was set up.
@@ -161,8 +166,11 @@ pub enum Record {
 pub struct Counters {
     /// Number of configuration objects created.
     pub objects: u64,
-    /// Number of incidents opened.
+    /// The highest incident number.
     pub opened: u64,
+    /// How many lower numbers belong to no incident. Since format 8.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub skipped: u64,
     /// Number of pages in the current epoch.
     pub pages: u64,
     /// Number of inputs quarantined.
@@ -185,6 +193,7 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
     let counters = Counters {
         objects: state.objects_total,
         opened: state.incidents_total,
+        skipped: state.outages.skipped_numbers,
         pages: state.pages_total,
         quarantined: state.quarantined_total,
         dropped: state.dropped_total,
@@ -238,6 +247,10 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
         .chain(state.cover_requests.values().cloned().map(Record::CoverRequest))
         .chain(state.late_updates.iter().map(|(id, update)| Record::LateUpdate(*id, Arc::clone(update))))
         .chain(state.history.records().map(Record::History))
+        .chain(
+            state.outages.reservations.iter().map(|(node, own)| Record::Reservation(Arc::clone(node), *own)),
+        )
+        .chain(state.outages.triggers.values().cloned().map(Record::HandledTriggers))
 }
 
 /// Returns only the records needed to accept an event, decide whom it pages, and check an API token.
@@ -247,6 +260,10 @@ pub fn configuration_records(state: &State) -> impl Iterator<Item = Record> + Se
             record,
             Record::Format(_)
                 | Record::Account(_)
+                | Record::Counters(_)
+                | Record::LinksRevoked(_)
+                | Record::Reservation(..)
+                | Record::Poll(..)
                 | Record::User(_)
                 | Record::Service(_)
                 | Record::Policy(_)
@@ -324,12 +341,15 @@ fn insert_record(state: &mut State, record: Record) {
         Record::Format(format) => state.format = format,
         Record::RequiresFormat7 {} | Record::RequiresFormat8 {} => {}
         Record::ClockCorrection(correction) => state.clock_correction = Some(correction),
+        Record::Reservation(node, reservation) => _ = state.outages.reservations.insert(node, reservation),
+        Record::HandledTriggers(handled) => state.outages.insert_triggers(handled),
         Record::RetryPace(policy, pace) => _ = state.retry_paces.insert(policy, pace),
         Record::LinksRevoked(at) => state.links_revoked_at = at,
         Record::Account(account) => state.account = Some(account),
         Record::Counters(counters) => {
             state.objects_total = counters.objects;
             state.incidents_total = counters.opened;
+            state.outages.skipped_numbers = counters.skipped;
             state.pages_total = counters.pages;
             state.quarantined_total = counters.quarantined;
             state.dropped_total = counters.dropped;

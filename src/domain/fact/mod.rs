@@ -27,15 +27,16 @@ use crate::event::unapplied::Unapplied;
 use crate::event::{DedupKey, EventAddress};
 use crate::id::long_ids::IdShift;
 use crate::id::{
-    CalendarId, ContactMethodId, EscalationRuleId, FeedId, HeartbeatId, IdKey, IncidentNumber, IntegrationId,
-    MaintenanceWindowId, NotificationRuleId, ObjectId, OverrideId, PolicyId, PriorityId, ScheduleId,
-    ServiceId, TeamId, TokenId, UserId, zero_if_none,
+    AlertPosition, CalendarId, ContactMethodId, EscalationRuleId, FeedId, HeartbeatId, IdKey, IncidentNumber,
+    IntegrationId, MaintenanceWindowId, NotificationRuleId, ObjectId, OverrideId, PolicyId, PriorityId,
+    ScheduleId, ServiceId, TeamId, TokenId, UserId, zero_if_none,
 };
 use crate::incident::action::{ActionKind, OverrideChange};
 use crate::incident::conference_bridge::ConferenceBridge;
 use crate::incident::merged_source::MergedSource;
 use crate::incident::opening::IncidentOpened;
 use crate::incident::outage_page::OutagePage;
+use crate::incident::patch::IncidentPatch;
 use crate::incident::responder::ResponderReply;
 use crate::incident::status_update::{LateUpdate, UpdateRecipients};
 use crate::incident::unreached::{ReportWait, RetryPace};
@@ -45,6 +46,7 @@ use crate::incident::{
 };
 use crate::notification::forward::queue::{Progress, QueuedEvent};
 use crate::notification::page::{PageContact, UserPaged};
+use crate::notification::progress::PageTransfer;
 use crate::notification::purpose::{Audience, Purpose};
 use crate::notification::reply::conversation::{DecidedReply, MessageNote};
 use crate::notification::reply::poll::Poll;
@@ -54,13 +56,14 @@ use crate::on_call::history::NewVersions;
 use crate::on_call::policy::EscalationPolicy;
 use crate::on_call::schedule::{Calendar, Feed, LevelOnCall, Override, Schedule};
 use crate::on_call::shift_notice::ShiftWatch;
-use crate::service::heartbeat::{Heartbeat, LastPing};
+use crate::service::heartbeat::{Heartbeat, HeartbeatState, LastPing};
 use crate::service::maintenance::MaintenanceWindow;
 use crate::service::support_hours::UrgencyChange;
 use crate::service::{Integration, Service};
 use crate::system::activity::{Activity, Disruption};
 use crate::system::audit::Change;
 use crate::system::clock_step::ClockCorrection;
+use crate::system::outage::{HandledTriggers, Reservation};
 use crate::user::subscription::WeeklyReport;
 use crate::user::team::Team;
 use crate::user::{Channel, ContactMethod, NotificationRule, Urgency, User};
@@ -295,6 +298,28 @@ pub enum Fact {
         number: IncidentNumber,
         page: Arc<OutagePage>,
         at: Timestamp,
+    },
+    /// A server's incident numbers for database outages were reserved, moved or released. Since format 8.
+    NumbersReserved {
+        node: Arc<str>,
+        reservation: Option<Reservation>,
+    },
+    /// An incident was added or updated with what happened during a database outage. Since format 8.
+    IncidentPatched(Box<IncidentPatch>),
+    /// Pages were taken over from a server that ran without the database. Since format 8.
+    PagesTransferred(Box<PageTransfer>),
+    /// A server processed an alert's triggers during a database outage. Since format 8.
+    TriggersHandled(Box<HandledTriggers>),
+    /// One of the triggers in `TriggersHandled` has reached the database. Since format 8.
+    TriggerReplayed {
+        alert: AlertPosition,
+        address: EventAddress,
+        accepted_at: Timestamp,
+    },
+    /// A heartbeat was pinged or missed during a database outage. Since format 8.
+    HeartbeatMerged {
+        id: HeartbeatId,
+        beat: Box<HeartbeatState>,
     },
     /// An alert was resolved by its source or by a user.
     AlertResolved {

@@ -8,6 +8,7 @@ impl FactName {
     pub fn concerns_notify(self) -> bool {
         match self {
             Self::UserPaged
+            | Self::PagesTransferred
             | Self::EventsPublished
             | Self::IncidentAcknowledged
             | Self::IncidentResolved
@@ -78,6 +79,11 @@ impl FactName {
             | Self::AlertRepeated
             | Self::TriggersOverlapped
             | Self::OutagePageNoted
+            | Self::NumbersReserved
+            | Self::IncidentPatched
+            | Self::TriggersHandled
+            | Self::TriggerReplayed
+            | Self::HeartbeatMerged
             | Self::AlertResolved
             | Self::IncidentSnoozed
             | Self::SnoozeResumed

@@ -134,6 +134,11 @@ impl PageId {
         self.epoch
     }
 
+    /// Whether a server created the page without the database. It then counts from far above any stored number.
+    pub const fn is_local(self) -> bool {
+        self.n >= 1 << 48
+    }
+
     /// Returns the page's sequence number, starting at 1.
     pub const fn n(self) -> u64 {
         self.n

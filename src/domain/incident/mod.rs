@@ -10,6 +10,7 @@ pub mod merged_source;
 pub mod opening;
 pub mod outage_page;
 pub mod paged_levels;
+pub mod patch;
 pub mod responder;
 pub mod status_update;
 mod timeline;
@@ -195,6 +196,14 @@ impl Incident {
     /// opened.
     pub fn started_at(&self) -> Timestamp {
         self.alerts.first().map_or(self.created_at, |alert| alert.created_at.min(self.created_at))
+    }
+
+    /// Returns the incident that was kept, if this one turned out to be its duplicate after a database outage.
+    pub fn duplicate_of(&self) -> Option<IncidentNumber> {
+        let Status::Resolved { reason: ResolveReason::Merged { into }, .. } = self.status else {
+            return None;
+        };
+        (self.status_changed_by == Agent::Service(self.service)).then_some(into)
     }
 
     /// Whether the incident is triggered or acknowledged.

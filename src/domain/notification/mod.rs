@@ -6,6 +6,7 @@ pub mod id;
 pub mod limits;
 pub mod notice;
 pub mod page;
+pub mod progress;
 pub mod purpose;
 pub mod recipient;
 pub mod reply;

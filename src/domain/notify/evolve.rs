@@ -21,6 +21,7 @@ use crate::user::Channel;
 pub fn evolve(state: &mut State, fact: &Fact) {
     match fact {
         Fact::PagePlanned(paged) => page_planned(state, paged),
+        Fact::PagesTransferred(transfer) => super::transfer::apply(state, transfer),
         Fact::NotificationPlanned { id, due, contact, may_repeat } => {
             let Some(page) = state.pages.get_mut(&id.page()).map(Arc::make_mut) else { return };
             page.open.push(id.n());

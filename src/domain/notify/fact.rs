@@ -12,6 +12,7 @@ use crate::id::{ContactMethodId, IncidentNumber, RecipientId, UserId, zero_if_no
 use crate::incident::{CancelReason, NotifyOutcome, PageId};
 use crate::notification::id::NotificationId;
 use crate::notification::page::{PageContact, UserPaged};
+use crate::notification::progress::PageTransfer;
 use crate::notification::purpose::Purpose;
 use crate::notification::reply::conversation::MessageNote;
 use crate::user::Channel;
@@ -22,6 +23,8 @@ use crate::user::Channel;
 pub enum Fact {
     /// The incidents stage requested a page. One notification is planned for each of its steps.
     PagePlanned(Box<UserPaged>),
+    /// Pages were taken over from a server that ran without the database. Since format 8.
+    PagesTransferred(Box<PageTransfer>),
     /// A notification to the page's next contact method was planned, because an earlier notification has an unknown
     /// outcome.
     NotificationPlanned {
@@ -149,6 +152,7 @@ impl FactName {
             | Self::PageSettled
             | Self::MessageNoted => true,
             Self::PagePlanned
+            | Self::PagesTransferred
             | Self::PageCheckPlanned
             | Self::WindowsEnded
             | Self::MessageDiscounted

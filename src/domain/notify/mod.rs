@@ -12,6 +12,7 @@ pub(crate) mod queue;
 mod receivers;
 pub mod snapshot;
 pub mod state;
+pub(crate) mod transfer;
 
 pub use evolve::evolve;
 pub use fact::{Fact, FactName};

@@ -74,12 +74,7 @@ pub fn restore(records: impl IntoIterator<Item = Record>) -> State {
         match record {
             Record::Format(format) => state.format = format,
             Record::Totals { epoch, counts } => (state.epoch, state.counts) = (epoch, counts),
-            Record::Page(id, page) => {
-                state.by_incident.insert((page.number, id));
-                state.awaited_reports.extend(page.awaiting.iter().map(|report| (report.until, id)));
-                state.page_checks.extend(page.check_at.map(|at| (at, id)));
-                state.pages.insert(id, page);
-            }
+            Record::Page(id, page) => super::transfer::insert_page(&mut state, id, page),
             Record::Message(id, message) => insert(&mut state, id, Arc::unwrap_or_clone(message)),
             Record::Window(queue, end) => {
                 start_window(&mut state, queue, Rank::Urgent, end);

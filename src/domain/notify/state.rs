@@ -10,13 +10,12 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::queue::{ContactQueue, ContactQueueId, Rank};
-use crate::id::{ContactMethodId, IncidentNumber, PageSourceId, RecipientId, UserId, zero_if_none};
+use crate::id::{ContactMethodId, IncidentNumber, PageSourceId, RecipientId, UserId};
 use crate::incident::PageId;
 use crate::notification::id::NotificationId;
 use crate::notification::limits::{CLOCK_SKEW_MAX, DEDUPLICATED_RESPONSE_TIMEOUT, PROVIDER_TIMEOUT_MAX};
-use crate::notification::page::PageContact;
-use crate::notification::purpose::Purpose;
-use crate::user::{Channel, Urgency};
+pub use crate::notification::progress::{AwaitedReport, Notification, Page, Progress};
+use crate::user::Channel;
 
 /// The state of the notify stage. It does not keep notifications that have ended.
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -54,94 +53,6 @@ pub struct State {
     pub message_notes: u64,
     /// Totals since the installation was created.
     pub counts: Counts,
-}
-
-/// A request to a user to respond to an incident.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-pub struct Page {
-    /// The incident, or `None` for a test message or a message about a shift.
-    #[serde(with = "zero_if_none")]
-    pub number: Option<IncidentNumber>,
-    #[serde(rename = "service")]
-    pub source: PageSourceId,
-    #[serde(rename = "user")]
-    pub recipient: RecipientId,
-    /// The incident's urgency at the time of the page. A page without an incident has high urgency, unless it only
-    /// delivers a code.
-    pub urgency: Urgency,
-    #[serde(default, skip_serializing_if = "Purpose::is_triggered")]
-    pub purpose: Purpose,
-    pub at: Timestamp,
-    /// Whether the user may already have been notified, because a message for this or another page has an unknown
-    /// outcome.
-    pub may_repeat: bool,
-    /// The indexes of the page's open notifications, in ascending order.
-    pub open: Vec<u32>,
-    /// The index of the next notification.
-    pub next: u32,
-    /// Unused contact methods to fall back on if a message's outcome is unknown.
-    pub spare: Vec<PageContact>,
-    /// Contact methods whose notification has ended.
-    pub tried: Vec<ContactMethodId>,
-    /// Whether a provider accepted a message.
-    pub reached: bool,
-    /// Whether a message has an unknown outcome.
-    pub unknown: bool,
-    /// Whether the result was reported to the incidents stage.
-    pub settled: bool,
-    /// Accepted messages that the provider may still report as not delivered.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub awaiting: Vec<AwaitedReport>,
-    /// Whether a message was accepted and is considered delivered, because no failure report can arrive for it
-    /// anymore.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub delivered: bool,
-    /// When to check whether a slow provider is delaying the page.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub check_at: Option<Timestamp>,
-}
-
-/// A message that is waiting for a delivery report.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct AwaitedReport {
-    /// The provider's message ID.
-    pub receipt: Arc<str>,
-    /// If no report arrives by this time, the message counts as delivered.
-    pub until: Timestamp,
-}
-
-/// An open notification: one planned message to one contact method.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-pub struct Notification {
-    pub contact: PageContact,
-    /// Whether the notification is sent immediately and unbundled, like a service's first page.
-    pub alone: bool,
-    /// Whether the user may already have been notified by a message with an unknown outcome.
-    pub may_repeat: bool,
-    pub due: Timestamp,
-    /// Number of attempts to send the notification, including any attempt in progress.
-    pub attempts: u32,
-    /// When the notification was first claimed.
-    pub first_tried: Option<Timestamp>,
-    /// Why the latest attempt failed or, if there has been no attempt, why the notification was postponed. Older
-    /// releases drop this field from snapshots. At worst, losing the field causes one extra retry of a superseded
-    /// page.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub last_error: Option<Arc<str>>,
-    pub progress: Progress,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Progress {
-    /// The notification is waiting for its due time.
-    Planned,
-    /// A process is sending the notification.
-    Claimed {
-        process: Uuid,
-        /// Sending must begin before this time.
-        deadline: Timestamp,
-    },
 }
 
 /// The next notification to send on a channel.

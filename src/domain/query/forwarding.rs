@@ -3,6 +3,7 @@
 //! A format 5 journal has no fact for queuing an event, but its other facts refer to queued events by number. Any
 //! change to this logic would renumber those events on replay, so the change must not apply to a state in format 5.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use pd_base::time::Timestamp;
@@ -11,6 +12,7 @@ use crate::event::EventAction::{self, Acknowledge, Resolve, Trigger};
 use crate::event::{DedupKey, EventExcerpt, Severity};
 use crate::fact::Fact;
 use crate::id::{AlertPosition, IncidentNumber, ObjectId, ServiceId};
+use crate::incident::patch::IncidentPatch;
 use crate::incident::{Alert, Incident, LogEntry, LogEntryKind, Status};
 use crate::notification::forward::queue::QueuedEvent;
 use crate::state::State;
@@ -71,8 +73,34 @@ fn events(state: &State, fact: &Fact) -> Option<Events> {
         Fact::IncidentResolved { number, at, .. } => {
             Some(incident_events(state, state.incidents.get(number)?, Resolve, *at))
         }
+        Fact::IncidentPatched(patch) => Some(outage_events(state, patch)),
         _ => None,
     }
+}
+
+/// Returns the events that bring a receiver up to date after a database outage.
+fn outage_events(state: &State, patch: &IncidentPatch) -> Events {
+    let old = state.incidents.get(&patch.fields.number).map(Arc::as_ref);
+    let new = patch.apply(old);
+    let open_events = |incident: Option<&Incident>, action| {
+        let open = incident.filter(|incident| incident.is_open());
+        open.map(|incident| incident_events(state, incident, action, new.updated_at)).unwrap_or_default()
+    };
+    let keys = |events: &Events| BTreeSet::from_iter(events.iter().map(|(_, event)| event.dedup_key.clone()));
+    let mut resolves = open_events(old, Resolve);
+    let mut triggers = open_events(Some(&new), Trigger);
+    let mut acknowledgments =
+        open_events(Some(&new).filter(|new| new.status == Status::Acknowledged), Acknowledge);
+
+    let was_open = keys(&resolves);
+    let mut is_open = keys(&triggers);
+    is_open
+        .extend(new.alerts.iter().filter(|alert| alert.moved.is_some()).map(|alert| alert.dedup_key.clone()));
+    let was_acknowledged = old.is_some_and(|old| old.status == Status::Acknowledged);
+    resolves.retain(|(_, event)| !is_open.contains(&event.dedup_key));
+    triggers.retain(|(_, event)| !was_open.contains(&event.dedup_key));
+    acknowledgments.retain(|(_, event)| !was_acknowledged || !was_open.contains(&event.dedup_key));
+    [resolves, triggers, acknowledgments].concat()
 }
 
 /// Builds the event for an alert. The event is attributed to the service that received the alert, even if a rule or

@@ -54,6 +54,7 @@ use crate::service::{Integration, Service};
 use crate::system::activity::Ledger;
 use crate::system::audit::AuditLog;
 use crate::system::clock_step::ClockCorrection;
+use crate::system::outage::Outages;
 use crate::user::User;
 use crate::user::subscription::WeeklyReport;
 use crate::user::team::Team;
@@ -140,7 +141,7 @@ pub struct State {
     pub quarantined_total: u64,
     /// Total number of configuration objects ever created. Object IDs are derived from this counter.
     pub objects_total: u64,
-    /// Total number of incidents ever opened.
+    /// The highest incident number.
     pub incidents_total: u64,
     /// Number of pages requested in this epoch.
     pub pages_total: u64,
@@ -188,6 +189,7 @@ pub struct State {
     /// Total number of configuration changes ever recorded.
     pub audit_total: u64,
     pub ledger: Ledger,
+    pub outages: Outages,
     /// Requests for shift cover, by number. Contains the latest request, and any request whose shifts are upcoming
     /// or ended recently.
     pub cover_requests: OrdMap<u32, Arc<CoverRequest>>,
@@ -278,6 +280,23 @@ impl State {
         self.account.as_ref().map(|account| account.fallback_user)
     }
 
+    /// Replaces each incident that turned out to be a duplicate after a database outage with the one that was kept.
+    pub fn without_duplicates(&self, numbers: &[IncidentNumber]) -> Vec<IncidentNumber> {
+        let merged_into = |number: &IncidentNumber| self.incidents.get(number)?.duplicate_of();
+        let mut kept = Vec::new();
+        for number in numbers {
+            // There is at most one duplicate per server, and so per last digit.
+            let last = std::iter::successors(Some(*number), merged_into).take(10).last();
+            kept.extend(last.filter(|last| !kept.contains(last)));
+        }
+        kept
+    }
+
+    /// Returns the number of incidents ever opened.
+    pub fn incidents_opened(&self) -> u64 {
+        self.incidents_total.saturating_sub(self.outages.skipped_numbers)
+    }
+
     /// Returns the unacknowledged incidents that are assigned to `user`, ordered by number.
     pub fn waiting_for(&self, user: UserId) -> impl Iterator<Item = IncidentNumber> {
         let all = self.waiting.range((user, IncidentNumber::new(1))..);
@@ -302,6 +321,8 @@ impl State {
     /// Whether the objects and event rules are the same as in `old`.
     pub fn has_same_configuration(&self, old: &State) -> bool {
         (self.format, &self.account, &self.rules) == (old.format, &old.account, &old.rules)
+            && (self.links_revoked_at, &self.outages.reservations)
+                == (old.links_revoked_at, &old.outages.reservations)
             && self.changed_objects(old).next().is_none()
     }
 

@@ -82,7 +82,13 @@ pub enum DisruptionKind {
     /// Servers were running, but none could store events.
     Unavailable { reason: Arc<str> },
     /// A server could not reach the database, and kept events in its outage buffer.
-    Buffered { events: u64, outage_pages: u64 },
+    Buffered {
+        events: u64,
+        outage_pages: u64,
+        /// Whether the pages are recorded as ordinary messages, which replies can refer to. Since format 8.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_merged: bool,
+    },
     /// No server processed timers, for example because the machine was suspended.
     Stalled,
     /// Work stalled on one server until another server took it over.

@@ -4,3 +4,4 @@ pub mod activity;
 pub mod audit;
 pub mod budget;
 pub mod clock_step;
+pub mod outage;

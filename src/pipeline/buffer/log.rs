@@ -1,7 +1,6 @@
-//! The buffer's log for one outage. It holds batches of events, and notes that record replay progress and outage
-//! pages.
+//! The buffer's log for one outage. It holds batches of events, and notes that record replay progress.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use pd_domain::id::UserId;
 use pd_domain::incident::NotifyOutcome;
@@ -57,7 +56,8 @@ pub(crate) enum Note {
     Replayed(Attempt),
     /// All events have been replayed. Later events go to a new log.
     Drained,
-    /// Records an outage page before it is sent. A page with many items is split across several notes.
+    /// A page that 0.4.0 sent. Only that release writes this note and the following ones. A page with many items is
+    /// split across several notes.
     Page {
         id: NotificationId,
         page: OutagePage,
@@ -67,7 +67,6 @@ pub(crate) enum Note {
         id: NotificationId,
         outcome: NotifyOutcome,
     },
-    /// Records an all-clear before it is sent.
     AllClear {
         user: UserId,
     },
@@ -100,9 +99,8 @@ pub(crate) struct Log {
     pub(crate) attempt: Option<Attempt>,
     pub(crate) is_drained: bool,
     pub(crate) pages: BTreeMap<NotificationId, RecordedPage>,
-    /// Number of outage pages that this process is sending.
-    pub(crate) pages_in_flight: usize,
-    pub(crate) all_clears: BTreeSet<UserId>,
+    /// Number of pages that this process sent from its local state.
+    pub(crate) local_pages: u64,
 }
 
 impl Log {
@@ -121,8 +119,7 @@ impl Log {
             attempt: None,
             is_drained: false,
             pages: BTreeMap::new(),
-            pages_in_flight: 0,
-            all_clears: BTreeSet::new(),
+            local_pages: 0,
         }
     }
 
@@ -167,20 +164,26 @@ impl Log {
                     recorded.page.outcome = outcome;
                 }
             }
-            Note::AllClear { user } => _ = self.all_clears.insert(user),
+            Note::AllClear { .. } => {}
         }
     }
 
     fn restore_shares(&mut self, entry: &Entry) {
-        let records: Vec<_> = intake_journal::records(&entry.body).flatten().collect();
-        let bodies: usize = records.iter().map(|record| record.body.len()).sum();
-        let head_bytes = (entry.body.len() - bodies).div_ceil(records.len().max(1));
-        for record in records {
-            let key = record.head.routing_key.or_else(|| events_v2::guess_routing_key(record.body));
-            self.shares
-                .add(key.map_or(SourceId::Unknown, SourceId::Known), (head_bytes + record.body.len()) as u64);
+        for (source, record) in split_by_source(&entry.body) {
+            self.shares.add(source, record.len() as u64);
         }
     }
+}
+
+/// Splits a batch into its encoded events, each with the alert source whose share it counts against.
+pub(super) fn split_by_source(batch: &[u8]) -> Vec<(SourceId, Vec<u8>)> {
+    let split = |record: intake_journal::Record<'_>| {
+        let key = record.head.routing_key.or_else(|| events_v2::guess_routing_key(record.body));
+        let mut encoded = Vec::new();
+        intake_journal::encode(&record.head, record.body, &mut encoded);
+        (key.map_or(SourceId::Unknown, SourceId::Known), encoded)
+    };
+    intake_journal::records(batch).flatten().map(split).collect()
 }
 
 pub(super) fn name(id: Uuid) -> JournalName {

@@ -1,12 +1,16 @@
 //! The outage buffer, which keeps events on the local disk while the shared store is unavailable. [`crate::outage`]
 //! sends pages for these events and later replays them.
 //!
-//! Suggested reading order: `log` and `shares` define what is stored, and this file writes it. Read `saved_state`
-//! last.
+//! Suggested reading order: `log` and `shares` define what is stored, and this file writes it. `events` and `local`
+//! connect the buffer to paging. Read `blobs` and `saved_state` last.
 
+mod blobs;
+mod events;
+mod local;
 mod log;
 mod saved_state;
 mod shares;
+mod status;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,27 +20,40 @@ use pd_base::clock::SharedClock;
 use pd_base::ids::SharedIds;
 use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
+use pd_domain::span::Span;
 use pd_domain::state::State;
 use pd_store::journal::{AppendResult, Entry, Error, FailureKind, JournalStore, Seq};
-use pd_wire::buffer as wire;
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use uuid::Uuid;
 
+use self::events::RecentBatches;
 use self::log::NOTE_FORMAT;
 use self::saved_state::SavedState;
 use crate::overload::SourceId;
+use crate::peers::Peers;
 
+pub(crate) use self::blobs::{Blob, Blobs, OUTAGE_BASE};
+pub(crate) use self::local::LocalRequest;
+pub use self::local::LocalView;
 pub(crate) use self::log::{Attempt, EVENTS_FORMAT, Log, Note, RecordedPage, Slot, count_events};
+pub(crate) use self::saved_state::TOKENS_VALID_FOR;
 
 /// How long the replay is still considered to be running after it last made progress.
 const REPLAY_PAUSE_MAX: Duration = Duration::from_secs(10);
+/// How long an append may take before the store is considered down. This is longer than a slow store takes to
+/// respond, but shorter than most clients' timeouts.
+pub(crate) const APPEND_TIMEOUT: Duration = Duration::from_secs(4);
+/// How long a failed write keeps the store marked as down. This is enough to decide a command without it.
+const UNWRITABLE_FOR: Duration = Duration::from_secs(6);
+/// Maximum number of requests that wait for the local state.
+const REQUESTS_MAX: usize = 1024;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Settings {
     /// If `false`, the buffer accepts no new events, but still replays those that it holds.
     pub is_enabled: bool,
     pub bytes_max: u64,
-    /// How long a trigger waits for the database before it causes an outage page.
+    /// How long a server waits for the database before it pages without it.
     pub page_after: Duration,
 }
 
@@ -62,6 +79,11 @@ struct Shared {
     /// The logs, oldest first. All but the last have been replayed and are waiting to be reported.
     logs: Mutex<Vec<Log>>,
     observed: Mutex<Observed>,
+    peers: Peers,
+    recent: Mutex<RecentBatches>,
+    local: watch::Sender<Option<LocalView>>,
+    requests: mpsc::Sender<LocalRequest>,
+    incoming: tokio::sync::Mutex<mpsc::Receiver<LocalRequest>>,
 }
 
 /// Values that background tasks publish for the status report.
@@ -71,19 +93,24 @@ struct Observed {
     outage: Option<String>,
     /// Why the last write to the local disk failed.
     disk_error: Option<String>,
+    /// Why the local state could not be saved.
+    checkpoint_error: Option<String>,
     /// When the replay last made progress, in monotonic time.
     replayed_at: Option<Duration>,
+    /// Until when the store counts as down because a write failed, in monotonic time.
+    unwritable_until: Duration,
     outage_pages: u64,
-    alerts: Vec<wire::BufferedAlert>,
-    more_alerts: u64,
 }
 
-/// Returns the number of events on this disk that have not been replayed.
+/// Returns the number of events on this disk that have not been replayed. An outage whose changes are not in the
+/// database yet counts as at least one.
 ///
 /// # Errors
 /// Returns an error if the disk cannot be read.
 pub async fn count_waiting(disk: &dyn JournalStore) -> Result<u64, Error> {
-    Ok(log::load_all(disk).await?.iter().map(Log::waiting).sum())
+    let events: u64 = log::load_all(disk).await?.iter().map(Log::waiting).sum();
+    let has_changes = !disk.snapshots(&blobs::journal_name(OUTAGE_BASE)).await?.is_empty();
+    Ok(events.max(has_changes.into()))
 }
 
 impl Buffer {
@@ -95,14 +122,21 @@ impl Buffer {
         disk: Arc<dyn JournalStore>,
         settings: Settings,
         live_state: watch::Receiver<Arc<State>>,
+        peers: Peers,
         clock: SharedClock,
         ids: SharedIds,
     ) -> Result<Self, Error> {
         let logs = log::load_all(&*disk).await?;
-        let saved_state = saved_state::load(&*disk, clock.now()).await?;
+        let saved_state = saved_state::load(&disk, clock.now()).await?;
         let pages = logs.iter().flat_map(|log| log.pages.values());
         let outage_pages = pages.filter(|recorded| recorded.page.was_sent()).count() as u64;
+        let (requests, incoming) = mpsc::channel(REQUESTS_MAX);
         Ok(Self(Arc::new(Shared {
+            peers,
+            recent: Mutex::default(),
+            local: watch::Sender::new(None),
+            requests,
+            incoming: incoming.into(),
             disk,
             settings,
             clock,
@@ -124,19 +158,29 @@ impl Buffer {
         self.0.settings
     }
 
-    /// Returns the live state, or the saved configuration if the live state has not been loaded yet.
+    pub fn peers(&self) -> &Peers {
+        &self.0.peers
+    }
+
+    pub(crate) fn blobs(&self, name: &'static str) -> Blobs {
+        Blobs::new(&self.0.disk, name)
+    }
+
+    pub(crate) async fn local_requests(&self) -> tokio::sync::MutexGuard<'_, mpsc::Receiver<LocalRequest>> {
+        self.0.incoming.lock().await
+    }
+
+    /// Returns the local or live state, or the saved configuration if there is neither yet.
     pub fn last_known_state(&self) -> Arc<State> {
+        if let Some(local) = &*self.0.local.borrow() {
+            return Arc::clone(&local.state);
+        }
         let live = self.0.live_state.borrow();
         let saved = self.0.saved_state.as_ref().filter(|_| live.account.is_none());
         Arc::clone(saved.map_or(&live, |saved| &saved.state))
     }
 
-    /// The configuration that an earlier process saved, if any.
-    pub fn saved_state(&self) -> Option<Arc<State>> {
-        self.0.saved_state.as_ref().map(|saved| Arc::clone(&saved.state))
-    }
-
-    pub fn saved_state_age(&self) -> Option<Duration> {
+    pub(crate) fn saved_state_age(&self) -> Option<Duration> {
         self.0.saved_state.as_ref().map(|saved| self.now().since(saved.saved_at))
     }
 
@@ -153,27 +197,23 @@ impl Buffer {
 
     /// Why the last write to the local disk failed, if it did.
     pub fn disk_error(&self) -> Option<String> {
-        self.0.observed.lock().disk_error.clone()
+        let observed = self.0.observed.lock();
+        observed.disk_error.clone().or_else(|| observed.checkpoint_error.clone())
     }
 
-    pub fn status(&self) -> wire::Buffer {
-        let replaying = self.is_replaying();
-        let logs = self.0.logs.lock();
+    /// Records that a command or a peer's entry could not be stored. If reads still work and the stages are idle,
+    /// nothing else reveals the outage.
+    pub(crate) fn note_failed_write(&self) {
+        self.0.observed.lock().unwritable_until = self.0.clock.monotonic() + UNWRITABLE_FOR;
+    }
+
+    pub(crate) fn are_writes_failing(&self) -> bool {
         let observed = self.0.observed.lock();
-        let events = logs.iter().map(Log::waiting).sum();
-        let since = logs.last().and_then(|log| log.span).filter(|_| events > 0);
-        wire::Buffer {
-            enabled: self.is_usable(),
-            replaying: replaying && events > 0,
-            events,
-            since: since.map(|span| span.start.to_iso()),
-            bytes: logs.iter().map(|log| log.bytes).sum(),
-            bytes_max: self.0.settings.bytes_max,
-            rejected: logs.iter().map(|log| log.rejected).sum(),
-            outage_pages: observed.outage_pages,
-            alerts: if events > 0 { observed.alerts.clone() } else { Vec::new() },
-            more_alerts: if events > 0 { observed.more_alerts } else { 0 },
-        }
+        observed.outage.is_some() || self.0.clock.monotonic() < observed.unwritable_until
+    }
+
+    pub(crate) fn note_disk_result(&self, result: &Result<(), Error>) {
+        self.0.observed.lock().checkpoint_error = result.as_ref().err().map(ToString::to_string);
     }
 
     pub(crate) fn set_outage(&self, reason: Option<String>) {
@@ -192,6 +232,14 @@ impl Buffer {
         unconfirmed: Option<Slot>,
     ) -> Result<Vec<bool>, Error> {
         let _appending = self.0.appending.lock().await;
+        self.append_locked(incoming, unconfirmed).await
+    }
+
+    async fn append_locked(
+        &self,
+        incoming: &[Incoming<'_>],
+        unconfirmed: Option<Slot>,
+    ) -> Result<Vec<bool>, Error> {
         let (log, stored) = self.reserve(incoming);
         let records = incoming.iter().zip(&stored).filter(|(_, is_stored)| **is_stored);
         let body = records.map(|(request, _)| request.records).collect::<Vec<_>>().concat();
@@ -211,14 +259,18 @@ impl Buffer {
     /// Opens a log if necessary, and decides which requests fit.
     fn reserve(&self, incoming: &[Incoming<'_>]) -> (Uuid, Vec<bool>) {
         let mut logs = self.0.logs.lock();
-        if logs.last().is_none_or(|log| log.is_drained) {
-            logs.push(Log::new(self.0.ids.uuid(self.now())));
-        }
         let free = self.0.settings.bytes_max.saturating_sub(logs.iter().map(|log| log.bytes).sum());
-        let log = logs.last_mut().expect("one was just added");
+        let log = self.open_log(&mut logs);
         let fits = log.shares.admit(incoming, free);
         log.rejected += fits.iter().filter(|fits| !**fits).count() as u64;
         (log.id, fits)
+    }
+
+    fn open_log<'logs>(&self, logs: &'logs mut Vec<Log>) -> &'logs mut Log {
+        if logs.last().is_none_or(|log| log.is_drained) {
+            logs.push(Log::new(self.0.ids.uuid(self.now())));
+        }
+        logs.last_mut().expect("one was just added")
     }
 
     /// Reads a batch of entries from a log, starting at `from`. The result is empty at the end of the log.
@@ -250,15 +302,19 @@ impl Buffer {
         self.0.observed.lock().replayed_at = Some(self.0.clock.monotonic());
     }
 
-    pub(crate) fn count_outage_page(&self) {
-        self.0.observed.lock().outage_pages += 1;
+    pub(crate) fn count_outage_pages(&self, pages: u64) {
+        self.0.observed.lock().outage_pages += pages;
     }
 
-    /// Sets the alerts to list in the status, and the number of further alerts that are not listed.
-    pub(crate) fn publish_alerts(&self, alerts: Vec<wire::BufferedAlert>, more: u64) {
-        let mut observed = self.0.observed.lock();
-        observed.alerts = alerts;
-        observed.more_alerts = more;
+    /// Adds the pages that were sent without the database to the report that follows the replay.
+    pub(crate) fn note_outage_ended(&self, span: Span, pages: u64) {
+        if pages > 0 {
+            let mut logs = self.0.logs.lock();
+            let log = self.open_log(&mut logs);
+            log.local_pages += pages;
+            log.span =
+                Some(Span { start: log.span.map_or(span.start, |old| old.start.min(span.start)), ..span });
+        }
     }
 
     pub(crate) async fn write_note(&self, log: Uuid, note: &Note) -> Result<(), Error> {

@@ -6,17 +6,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 use pd_domain::evolve::snapshot::{self, Record};
 use pd_domain::state::State;
-use pd_store::journal::{ENTRY_BYTES_MAX, Error, JournalName, JournalStore, Seq, Snapshot};
-use sha2::{Digest as _, Sha256};
-use uuid::Uuid;
+use pd_store::journal::{Error, JournalStore};
 
-use super::Buffer;
+use super::{Blob, Blobs, Buffer};
 
+const NAME: &str = "incidents";
 const CHECK_EVERY: Duration = Duration::from_millis(250);
 
 /// Minimum time between saves. A limit is needed because the configuration changes with every heartbeat ping and
@@ -32,7 +30,7 @@ const INTERVAL_MAX: Duration = Duration::from_secs(60);
 const RENEW_AFTER: Duration = Duration::from_secs(10 * 60);
 /// Maximum age of a copy whose tokens are still accepted. The tokens in an older copy may have been revoked while
 /// the server was down.
-const TOKENS_VALID_FOR: Duration = Duration::from_secs(60 * 60);
+pub(crate) const TOKENS_VALID_FOR: Duration = Duration::from_secs(60 * 60);
 
 pub(super) struct SavedState {
     pub(super) state: Arc<State>,
@@ -40,23 +38,17 @@ pub(super) struct SavedState {
 }
 
 /// Loads the saved configuration. Returns `None` if there is no usable copy.
-pub(super) async fn load(disk: &dyn JournalStore, now: Timestamp) -> Result<Option<SavedState>, Error> {
-    let name = JournalName::incidents();
-    let Some(saved) = disk.snapshots(&name).await?.into_iter().next() else { return Ok(None) };
-    let mut bytes = Vec::new();
-    for part in 0..saved.parts {
-        bytes.extend_from_slice(&disk.snapshot_part(&name, saved.at, part).await?.unwrap_or_default());
-    }
-    let is_intact = <[u8; 32]>::from(Sha256::digest(&bytes)) == saved.digest;
+pub(super) async fn load(disk: &Arc<dyn JournalStore>, now: Timestamp) -> Result<Option<SavedState>, Error> {
+    let Some(Blob { bytes, saved_at }) = Blobs::new(disk, NAME).load().await?.pop() else { return Ok(None) };
     let records: Result<Vec<Record>, _> = serde_json::Deserializer::from_slice(&bytes).into_iter().collect();
-    let Some(mut records) = records.ok().filter(|_| is_intact) else {
+    let Ok(mut records) = records else {
         tracing::warn!("ignoring the saved configuration, which is damaged or from a newer release");
         return Ok(None);
     };
-    if now.since(saved.taken_at) > TOKENS_VALID_FOR {
+    if now.since(saved_at) > TOKENS_VALID_FOR {
         records.retain(|record| !matches!(record, Record::Token(_)));
     }
-    Ok(Some(SavedState { state: Arc::new(snapshot::restore(records.into_iter())), saved_at: saved.taken_at }))
+    Ok(Some(SavedState { state: Arc::new(snapshot::restore(records.into_iter())), saved_at }))
 }
 
 pub(super) async fn keep_current(buffer: &Buffer) {
@@ -87,8 +79,8 @@ pub(super) async fn keep_current(buffer: &Buffer) {
         let pause = clock.monotonic().saturating_sub(began) * TIME_SHARE;
         not_before = began + pause.clamp(INTERVAL_MIN, INTERVAL_MAX);
         saved = Some((state, began));
-        if let Err(error) = save(&*buffer.0.disk, &bytes, clock.now()).await {
-            tracing::warn!(%error, "cannot save the configuration for outage pages; will retry");
+        if let Err(error) = buffer.blobs(NAME).replace(&bytes, clock.now()).await {
+            tracing::warn!(%error, "cannot save the configuration for database outages; will retry");
             saved = None;
             not_before = began + INTERVAL_MAX;
         }
@@ -101,19 +93,4 @@ fn encode(state: &State) -> Vec<u8> {
         serde_json::to_writer(&mut bytes, &record).expect("records have string keys");
     }
     bytes
-}
-
-async fn save(disk: &dyn JournalStore, bytes: &[u8], now: Timestamp) -> Result<(), Error> {
-    let name = JournalName::incidents();
-    // Deriving the position from the time avoids colliding with a copy that a crash left unfinished.
-    let previous = disk.snapshots(&name).await?.first().map_or(Seq::FIRST, |saved| saved.at);
-    let at = previous.next().max(Seq(now.as_millis().unsigned_abs()));
-    let mut parts = 0;
-    for part in bytes.chunks(ENTRY_BYTES_MAX) {
-        disk.put_snapshot_part(&name, at, parts, Bytes::copy_from_slice(part)).await?;
-        parts += 1;
-    }
-    let digest = Sha256::digest(bytes).into();
-    disk.seal_snapshot(&name, Snapshot { at, previous: Uuid::nil(), parts, digest, taken_at: now }).await?;
-    disk.drop_snapshots(&name, at).await
 }

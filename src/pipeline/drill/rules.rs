@@ -83,9 +83,11 @@ pub(crate) fn rejection_reason(plan: &Plan, health: &SystemHealth) -> Option<Str
     None
 }
 
-/// Whether this is a database drill that lasts long enough that an outage page is expected.
+/// Whether this is a database drill that lasts long enough that an outage page is expected. With a healthy
+/// peer, the server is expected to work through that peer instead.
 pub(crate) fn expects_outage_page(plan: &Plan, before: &SystemHealth) -> bool {
     plan.fault == InjectedFault::Database
+        && before.healthy_peers == 0
         && before.outage_page_after.is_some_and(|delay| plan.duration >= delay + OUTAGE_PAGE_MARGIN)
 }
 

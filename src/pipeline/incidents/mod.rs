@@ -11,7 +11,7 @@ use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 use pd_domain::decide::decide_within;
 use pd_domain::decide::input::{FailedTrigger, Input, Poison};
-use pd_domain::event::{EventAction, EventAddress, Severity};
+use pd_domain::event::{Event, EventAction, EventAddress, Severity};
 use pd_domain::evolve::evolve;
 use pd_domain::evolve::snapshot::{self, Record};
 use pd_domain::fact::Fact;
@@ -110,15 +110,9 @@ impl Stage for Incidents {
     fn quarantine(&self, position: &InputPosition, input: &Input, reason: Arc<str>) -> Option<Input> {
         let intake = position.journal.intake().map_or(Uuid::nil(), |(intake, _)| intake);
         let address = EventAddress { intake, seq: position.seq.0, index: position.index };
-        let bare = Poison::new(address, reason);
+        let bare = Poison::new(address, Arc::clone(&reason));
         Some(Input::Poison(match input {
-            Input::Event(event) => {
-                let trigger = event.digest.as_ref().map(|excerpt| FailedTrigger {
-                    summary: excerpt.summary.clone(),
-                    dedup_key: Some(event.dedup_key.clone()),
-                });
-                Poison { routing_key: Some(event.routing_key), trigger, ..bare }
-            }
+            Input::Event(event) => quarantine_event(event, reason),
             Input::Command(command) => Poison { command_id: Some(command.id), ..bare },
             Input::Poison(poison) => Poison { needs_last_resort: true, ..poison.clone() },
             Input::Ping(_)
@@ -164,4 +158,12 @@ impl Stage for Incidents {
             self.notify_wakeup.wake(WakeReason::OtherStage);
         }
     }
+}
+
+/// Returns the substitute for an event that the rules cannot process. If it is a trigger, it still pages.
+pub(crate) fn quarantine_event(event: &Event, reason: Arc<str>) -> Poison {
+    let dedup_key = Some(event.dedup_key.clone());
+    let trigger =
+        event.digest.as_ref().map(|excerpt| FailedTrigger { summary: excerpt.summary.clone(), dedup_key });
+    Poison { routing_key: Some(event.routing_key), trigger, ..Poison::new(event.address, reason) }
 }

@@ -7,6 +7,7 @@ use pd_base::backoff::Backoff;
 use pd_base::clock::within;
 use pd_domain::access::actor::Actor;
 use pd_domain::command::{Command, CommandResult, Operation, Rejection, min_format};
+use pd_domain::decide::outage::check_operation;
 use pd_domain::format;
 use pd_domain::state::State;
 use pd_store::journal::ENTRY_BYTES_MAX;
@@ -14,12 +15,16 @@ use tokio::sync::watch;
 use uuid::Uuid;
 
 use super::{Admission, Deps, IngestError, Writer};
+use crate::buffer::{APPEND_TIMEOUT, Buffer};
 
 /// How long to wait for the result of a command.
 const RESULT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long a command may wait for its append.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// How long a command that the store rejected waits for the server to switch to its local state.
+const OUTAGE_WAIT: Duration = Duration::from_secs(2);
 
 const MIGRATION_RETRY: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
 
@@ -38,6 +43,9 @@ pub enum SubmitError {
     /// The command was accepted and will be decided, but its result did not arrive before the timeout.
     #[error("the command was accepted as {id} but has not been processed yet; it will take effect later")]
     Pending { id: Uuid },
+    /// The command is not possible during a database outage.
+    #[error("{0}")]
+    NeedsDatabase(&'static str),
 }
 
 impl CommandIntake {
@@ -64,7 +72,10 @@ impl CommandIntake {
         if !format::is_legacy(required_format) {
             self.wait_for_migration().await?;
         }
-        if let Err(rejection) = min_format::check(required_format, self.deps.state.borrow().format) {
+        let buffer = self.deps.usable_buffer();
+        let format =
+            buffer.map_or_else(|| self.deps.state.borrow().format, |buffer| buffer.last_known_state().format);
+        if let Err(rejection) = min_format::check(required_format, format) {
             return Ok(CommandResult::Rejected(rejection));
         }
         let now = self.deps.clock.now();
@@ -76,9 +87,60 @@ impl CommandIntake {
                 format!("this change is larger than {ENTRY_BYTES_MAX} bytes: split it into smaller ones");
             return Ok(CommandResult::Rejected(Rejection::Invalid { errors: vec![error] }));
         }
-        let permit = self.admission.enter(None, record.len()).ok_or(IngestError::Overloaded)?;
-        self.writer.write(None, record, WRITE_TIMEOUT).await?;
-        drop(permit);
+        let Some(buffer) = buffer else { return self.store(id, record).await };
+        let is_possible = check_operation(&buffer.last_known_state(), actor.user, &command.operation);
+        match is_possible {
+            Ok(()) => self.store_or_decide_locally(&command, record, buffer).await,
+            Err(reason) if buffer.mode().is_cut_off() => Err(SubmitError::NeedsDatabase(reason)),
+            Err(_) => self.store(id, record).await,
+        }
+    }
+
+    /// Submits a responder's command, even if an outage begins or ends meanwhile. A command that takes both paths
+    /// has one ID, and so takes effect once.
+    async fn store_or_decide_locally(
+        &self,
+        command: &Command,
+        record: Vec<u8>,
+        buffer: &Buffer,
+    ) -> Result<CommandResult, SubmitError> {
+        let storing = async {
+            let deadline = self.deps.clock.monotonic() + APPEND_TIMEOUT;
+            match self.write(record.clone(), APPEND_TIMEOUT).await {
+                Ok(()) => self.result_of(command.id).await,
+                Err(error @ (IngestError::Overloaded | IngestError::ShuttingDown)) => Err(error.into()),
+                Err(error) => {
+                    // Let the stages notice the outage first, because they can also tell when it is over.
+                    self.deps.clock.sleep(deadline.saturating_sub(self.deps.clock.monotonic())).await;
+                    buffer.note_failed_write();
+                    self.deps.clock.sleep(OUTAGE_WAIT).await;
+                    Err(error.into())
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            () = buffer.wait_for_local(true) => {}
+            result = storing => return result,
+        }
+        match buffer.execute(command).await {
+            Some(result) => Ok(result),
+            None if buffer.local().is_none() => self.store(command.id, record).await,
+            None => Err(IngestError::Unknown.into()),
+        }
+    }
+
+    async fn store(&self, id: Uuid, record: Vec<u8>) -> Result<CommandResult, SubmitError> {
+        self.write(record, WRITE_TIMEOUT).await?;
+        self.result_of(id).await
+    }
+
+    async fn write(&self, record: Vec<u8>, timeout: Duration) -> Result<(), IngestError> {
+        let _permit = self.admission.enter(None, record.len()).ok_or(IngestError::Overloaded)?;
+        self.writer.write(None, record, timeout).await.map(drop)
+    }
+
+    async fn result_of(&self, id: Uuid) -> Result<CommandResult, SubmitError> {
         let mut state = self.deps.state.clone();
         within(&*self.deps.clock, RESULT_TIMEOUT, wait_for_result(&mut state, id))
             .await

@@ -100,6 +100,12 @@ impl Deps {
         self.buffer.as_ref().filter(|buffer| buffer.is_usable())
     }
 
+    /// Returns why the store is known to be unusable, unless a peer provides access to it.
+    fn store_problem(&self) -> Option<String> {
+        let problem = self.closed.borrow().clone();
+        problem.filter(|_| self.buffer.as_ref().is_none_or(|buffer| buffer.peers().relay().is_none()))
+    }
+
     pub(crate) fn wake(&self, signal: WakeReason) {
         self.wakeup.wake(signal);
     }

@@ -14,6 +14,7 @@ use tokio::sync::{mpsc, oneshot};
 use uuid::Uuid;
 
 use super::{Admission, Deps, FirstIntake, IngestError, registration};
+use crate::buffer::Slot;
 use crate::intake_journal;
 use crate::overload::{RetryBudget, SourceId, Ticket};
 use crate::stage::WakeReason;
@@ -314,6 +315,12 @@ impl Task {
                     let sources = waiting.iter().flat_map(|input| (0..input.count).map(|_| input.source));
                     self.admission.stored(intake, seq, sources);
                     self.deps.wake(WakeReason::Intakes);
+                    if let Some(buffer) =
+                        self.deps.buffer.as_ref().filter(|_| on_failure == OnFailure::GiveUp)
+                        && waiting.iter().any(|input| input.may_buffer)
+                    {
+                        buffer.note_stored(Slot { intake, seq }, body);
+                    }
                     let mut index = 0;
                     for input in waiting.drain(..) {
                         // Ignore a send error. It means that the client has stopped waiting, and will retry with

@@ -12,7 +12,7 @@ mod raw_events;
 mod record;
 
 pub use index::IntakeRegistration;
-pub use raw_events::{RawEvents, event_in_entry};
+pub use raw_events::{BufferedEvents, RawEvents, event_in_entry};
 pub use record::{Head, PingHead, Record, encode, lines, records};
 
 /// Format version of the entries that this release writes to intake journals.

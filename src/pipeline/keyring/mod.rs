@@ -65,6 +65,7 @@ struct Keys {
     links: [u8; KEY_BYTES],
     reply_tokens: [u8; KEY_BYTES],
     codes: [u8; KEY_BYTES],
+    peers: [u8; KEY_BYTES],
     /// When this key was replaced by a rotation.
     retired_at: Option<Timestamp>,
 }
@@ -77,6 +78,7 @@ impl Keys {
             links: mac(key, b"pd link key"),
             reply_tokens: mac(key, b"pd answer key"),
             codes: mac(key, b"pd code key"),
+            peers: mac(key, b"pd peer key"),
             retired_at,
         }
     }
@@ -133,6 +135,18 @@ impl Keyring {
         String::from_utf8(unseal(&key, &sealed.text)?).map_err(|_| Error::Damaged)
     }
 
+    /// Seals a message to another server. It opens only with the same `context`.
+    pub fn seal_for_peer(&self, context: &str, plain: &[u8], ids: &dyn Ids) -> String {
+        self.envelope(&cipher(&mac(&self.current.peers, context.as_bytes())), plain, ids)
+    }
+
+    /// Opens a message from another server. Returns `None` unless this installation sealed it.
+    pub fn open_from_peer(&self, context: &str, sealed: &str) -> Option<Vec<u8>> {
+        let (id, _) = sealed.split_once('.')?;
+        let keys = std::iter::once(&self.current).chain(&self.others).find(|keys| keys.id == id)?;
+        unseal(&cipher(&mac(&keys.peers, context.as_bytes())), sealed).ok()
+    }
+
     /// Returns a keyed hash of the text, ignoring case and surrounding whitespace.
     pub fn fingerprint(&self, plain: &str) -> Arc<str> {
         let folded = plain.trim().to_lowercase();
@@ -175,7 +189,7 @@ impl Keyring {
         ids.fill(&mut nonce);
         let mut text = plain.to_vec();
         key.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::empty(), &mut text)
-            .expect("a few bytes are within the cipher's limit");
+            .expect("messages are within the cipher's limit");
         format!("{}.{}", self.current.id, STANDARD_NO_PAD.encode([&nonce[..], &text].concat()))
     }
 }

@@ -46,6 +46,7 @@ impl Deferred {
                 Fact::NotificationsCancelled { ids, .. } => self.claimed.retain(|id| !ids.contains(id)),
                 Fact::NotificationsClaimed { .. }
                 | Fact::PagePlanned(_)
+                | Fact::PagesTransferred(_)
                 | Fact::PageCheckPlanned { .. }
                 | Fact::AttemptFailed { .. }
                 | Fact::MessageDiscounted { .. }

@@ -9,6 +9,7 @@ mod offers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use pd_base::clock::{SharedClock, within};
@@ -154,6 +155,7 @@ pub struct Dispatcher {
     /// The channels that have a provider in this process.
     providers: Arc<BTreeSet<Channel>>,
     claims: mpsc::Sender<(Claim, SendPermit)>,
+    is_paused: Arc<AtomicBool>,
 }
 
 impl Dispatcher {
@@ -176,6 +178,15 @@ impl Dispatcher {
         self.capacity.end_claiming();
     }
 
+    /// Keeps the stage from claiming notifications.
+    pub(crate) fn pause_claims(&self, is_paused: bool) {
+        self.is_paused.store(is_paused, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_paused(&self) -> bool {
+        self.is_paused.load(Ordering::Relaxed)
+    }
+
     pub(super) fn process(&self) -> Uuid {
         self.process
     }
@@ -186,7 +197,7 @@ impl Dispatcher {
 
     /// Sends the notifications claimed by `facts` whose channel matches `is_selected`. `state` must include the
     /// facts. Unless the selected channels are idempotent, the facts must already be durable.
-    pub(super) fn send_claims(&self, facts: &[Fact], state: &State, is_selected: impl Fn(Channel) -> bool) {
+    pub(crate) fn send_claims(&self, facts: &[Fact], state: &State, is_selected: impl Fn(Channel) -> bool) {
         for fact in facts {
             let Fact::NotificationsClaimed { ids, process, deadline, .. } = fact else { continue };
             let notification = ids.iter().find_map(|id| state.notifications.get(id));
@@ -271,6 +282,7 @@ pub fn dispatcher(deps: Deps) -> (Dispatcher, Task) {
         metrics: Arc::clone(&metrics),
         providers: Arc::new(deps.transports.keys().copied().collect()),
         claims,
+        is_paused: Arc::default(),
     };
     let task = Task {
         deps: Arc::new(deps),

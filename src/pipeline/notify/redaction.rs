@@ -37,7 +37,7 @@ impl Message {
                     }
                 }
             }
-            MessageKind::Notice(text) | MessageKind::OutagePage(text) => {
+            MessageKind::Notice(text) => {
                 hide(&mut text.headline);
                 text.lines.iter_mut().for_each(hide);
             }

@@ -91,7 +91,7 @@ impl Notify {
     }
 
     fn may_send(&self, state: &State) -> bool {
-        self.epoch.borrow().is_some_and(|epoch| state.epoch >= epoch)
+        !self.dispatcher.is_paused() && self.epoch.borrow().is_some_and(|epoch| state.epoch >= epoch)
     }
 }
 

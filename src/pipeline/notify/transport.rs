@@ -64,9 +64,6 @@ pub enum MessageKind {
     /// The recipient opted out of another contact method by texting STOP.
     OptedOut,
     Notice(NoticeText),
-    /// A page about alerts that have no incident yet because the database is down. It wakes the recipient, but
-    /// cannot be replied to.
-    OutagePage(NoticeText),
     /// A test that a user sent to check that messages arrive.
     Test {
         /// The code that verifies a new address.
@@ -85,7 +82,6 @@ impl Message {
             MessageKind::Shift(_)
             | MessageKind::OptedOut
             | MessageKind::Notice(_)
-            | MessageKind::OutagePage(_)
             | MessageKind::Test { .. } => &[],
         }
     }
@@ -96,7 +92,6 @@ impl Message {
             MessageKind::Shift(_)
             | MessageKind::OptedOut
             | MessageKind::Notice(_)
-            | MessageKind::OutagePage(_)
             | MessageKind::Test { .. } => &mut [],
         }
     }
@@ -115,10 +110,7 @@ impl Message {
     /// codes and the test page before a shift all count.
     pub fn is_test(&self) -> bool {
         match &self.kind {
-            MessageKind::Incidents(_)
-            | MessageKind::OptedOut
-            | MessageKind::Notice(_)
-            | MessageKind::OutagePage(_) => false,
+            MessageKind::Incidents(_) | MessageKind::OptedOut | MessageKind::Notice(_) => false,
             MessageKind::Shift(shift) => shift.kind == ShiftNoticeKind::Test,
             MessageKind::Test { .. } => true,
         }
@@ -134,7 +126,6 @@ impl Message {
         match &self.kind {
             MessageKind::Incidents(about) => about.iter().any(is_loud),
             MessageKind::Shift(_) => self.is_test(),
-            MessageKind::OutagePage(_) => true,
             MessageKind::OptedOut | MessageKind::Notice(_) => false,
             MessageKind::Test { urgency, .. } => *urgency == Urgency::High,
         }

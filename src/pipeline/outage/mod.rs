@@ -1,26 +1,174 @@
-//! Processes the [outage buffer](crate::buffer): sends pages for the buffered events while the shared store is
-//! down, and replays the events afterward. The design and its invariants are described in `docs/design/buffer.md`.
+//! Keeps a server paging while the shared store is down, and brings the store up to date afterward. The design and
+//! its invariants are described in `docs/design/buffer.md`.
 //!
-//! Read `replay` and `report` first, and then `paging` together with `messages`.
+//! Suggested reading order:
+//!
+//! 1. `controller` follows an outage from start to end, using `detector` and `election`.
+//! 2. `local` runs the rules, and records what they change in `change_log` and `checkpoints`.
+//! 3. `service` and `routing` deal with the other servers.
+//! 4. `recovery`, `replay` and `report` run once the store is back.
 
-mod messages;
-mod paging;
+mod change_log;
+mod checkpoints;
+mod controller;
+mod detector;
+mod election;
+mod local;
+mod recovery;
 mod replay;
 mod report;
+mod routing;
+mod service;
 
+use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join3;
+use futures_util::future::{BoxFuture, join};
+use pd_base::backoff::Backoff;
+use pd_base::mutex::Mutex;
+use pd_domain::access::actor::Actor;
+use pd_domain::command::Operation;
+use pd_domain::notify::input::Input as NotifyInput;
+use pd_store::archive::Archive;
+use tokio::sync::mpsc;
+use tokio_util::sync::CancellationToken;
 
-pub use self::messages::Messenger;
+use self::change_log::ChangeLog;
+use self::controller::Controller;
 use crate::buffer::Buffer;
+use crate::incidents::Incidents;
 use crate::ingest::{self, CommandIntake};
+use crate::notify::dispatcher::{self, Dispatcher};
+use crate::notify::stage::Notify;
+use crate::peers::PeerStatus;
+use crate::stage::{Handle, ProcessEnv};
 
 /// How often the tasks look for work.
 const TICK: Duration = Duration::from_millis(250);
 
-/// Replays buffered events, sends outage pages, and keeps the saved configuration up to date. Never returns.
-pub async fn run(buffer: Buffer, intake: ingest::Deps, commands: CommandIntake, messenger: Messenger) {
-    let replay = replay::Replay::new(&buffer, &intake, &commands, &messenger);
-    join3(replay.run(), paging::run(&buffer, &messenger), buffer.keep_configuration_saved()).await;
+/// Number of send outcomes that are kept for the local state. This exceeds the number of concurrent sends.
+const OUTCOMES_MAX: usize = 4096;
+
+const RESERVE_BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(10));
+
+pub struct Deps {
+    pub node: String,
+    pub buffer: Buffer,
+    /// Has the stores that the stages use, which may go through a peer.
+    pub env: ProcessEnv,
+    /// Has the stores without that detour.
+    pub direct: ProcessEnv,
+    /// False if the installation has been moved to SQLite, and the buffer is only left over.
+    pub is_store_shared: bool,
+    pub archive: Arc<dyn Archive>,
+    /// How long a resolved incident stays in the state.
+    pub archive_after: Duration,
+    pub incidents: Handle<Incidents>,
+    pub notify: Handle<Notify>,
+    pub dispatcher: Dispatcher,
+    /// Canceled when the server begins to shut down. It then leaves paging to its peers.
+    pub stopping: CancellationToken,
+}
+
+/// What the tasks of this module share.
+pub struct Outage {
+    deps: Deps,
+    changes: Mutex<ChangeLog>,
+    /// What peers are told, and the monotonic time at which the controller last confirmed it.
+    status: Mutex<(PeerStatus, Duration)>,
+    /// When the latest finished survey of the peers began, in monotonic time.
+    surveyed_at: Mutex<Duration>,
+    /// The latest send outcomes, oldest first.
+    outcomes: Mutex<VecDeque<NotifyInput>>,
+}
+
+impl Outage {
+    /// Resumes the outage that an earlier process left on the disk, if any. Call this before the stages run. The
+    /// returned task finishes with them.
+    pub async fn open(deps: Deps) -> (Arc<Self>, BoxFuture<'static, ()>) {
+        let outage = Arc::new(Self {
+            deps,
+            changes: Mutex::default(),
+            status: Mutex::default(),
+            surveyed_at: Mutex::default(),
+            outcomes: Mutex::default(),
+        });
+        let controller = Controller::open(Arc::clone(&outage)).await;
+        let shared = Arc::clone(&outage);
+        let task = async move {
+            tokio::select! {
+                biased;
+                () = controller.run() => {}
+                _ = join(routing::run(&shared), shared.deps.buffer.keep_configuration_saved()) => {}
+            }
+        };
+        (outage, Box::pin(task))
+    }
+
+    /// Replays buffered events, and keeps this server's incident numbers reserved. Never returns.
+    pub async fn write_to_store(self: Arc<Self>, intake: ingest::Deps, commands: CommandIntake) {
+        let replay = replay::Replay::new(&self.deps.buffer, &intake, &commands);
+        join(replay.run(), self.keep_numbers_reserved(&commands)).await;
+    }
+
+    /// Runs the dispatcher, and keeps a copy of each outcome. The local state also needs the outcomes of the
+    /// messages that were being sent when the store failed.
+    pub async fn send(self: Arc<Self>, task: dispatcher::Task, shutdown: CancellationToken) {
+        let (sender, mut receiver) = mpsc::channel(OUTCOMES_MAX);
+        let distribute = async {
+            while let Some(outcome) = receiver.recv().await {
+                self.keep_outcome(NotifyInput::clone(&outcome));
+                // The stage takes no inputs during an outage, so waiting for its queue would stop all sending.
+                let stage = &self.deps.notify.local;
+                if self.deps.buffer.local().is_none() {
+                    let _ = stage.send(outcome).await;
+                } else if self.is_claim_in_store(&outcome) {
+                    let _ = stage.try_send(outcome);
+                }
+            }
+        };
+        join(task.run(sender, shutdown), distribute).await;
+    }
+
+    fn is_claim_in_store(&self, outcome: &NotifyInput) -> bool {
+        let state = self.deps.notify.state.borrow();
+        let is_claimed =
+            |id| state.notifications.get(id).is_some_and(|notification| !notification.is_planned());
+        matches!(outcome, NotifyInput::Outcome { ids, .. } if ids.iter().any(is_claimed))
+    }
+
+    fn keep_outcome(&self, outcome: NotifyInput) {
+        let mut outcomes = self.outcomes.lock();
+        if outcomes.len() == OUTCOMES_MAX {
+            outcomes.pop_front();
+        }
+        outcomes.push_back(outcome);
+    }
+
+    async fn keep_numbers_reserved(&self, commands: &CommandIntake) {
+        let Deps { node, buffer, env, incidents, .. } = &self.deps;
+        let is_due = || {
+            let state = incidents.state.borrow();
+            state.has_format_8() && state.outages.needs_reservation(node, state.incidents_total)
+        };
+        let mut backoff = RESERVE_BACKOFF;
+        loop {
+            let mut pause = TICK;
+            if buffer.is_usable() && buffer.local().is_none() && is_due() {
+                let operation = Operation::ReserveNumbers { node: node.as_str().into() };
+                if let Err(error) = commands.submit(Actor::SERVER, None, operation).await {
+                    tracing::debug!(%error, "cannot reserve incident numbers yet; will retry");
+                }
+                pause += backoff.next_pause(&*env.ids);
+            } else {
+                backoff.reset();
+            }
+            env.clock.sleep(pause).await;
+        }
+    }
+
+    fn monotonic(&self) -> Duration {
+        self.deps.env.clock.monotonic()
+    }
 }

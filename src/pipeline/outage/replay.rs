@@ -7,7 +7,7 @@ use pd_base::mutants::{self, Mutant};
 use pd_store::journal::{AppendResult, Entry, Error, JournalName, Seq};
 use uuid::Uuid;
 
-use super::{Messenger, TICK, report};
+use super::{TICK, report};
 use crate::buffer::{Attempt, Buffer, EVENTS_FORMAT, Note, Slot, count_events};
 use crate::ingest::{CommandIntake, Deps, register_for_replay};
 use crate::intake_journal;
@@ -40,19 +40,13 @@ pub(super) struct Replay<'task> {
     buffer: &'task Buffer,
     deps: &'task Deps,
     commands: &'task CommandIntake,
-    messenger: &'task Messenger,
     /// The slot for the next batch, or `None` if an intake must be registered first.
     slot: Option<Slot>,
 }
 
 impl<'task> Replay<'task> {
-    pub(super) fn new(
-        buffer: &'task Buffer,
-        deps: &'task Deps,
-        commands: &'task CommandIntake,
-        messenger: &'task Messenger,
-    ) -> Self {
-        Self { buffer, deps, commands, messenger, slot: None }
+    pub(super) fn new(buffer: &'task Buffer, deps: &'task Deps, commands: &'task CommandIntake) -> Self {
+        Self { buffer, deps, commands, slot: None }
     }
 
     pub(super) async fn run(mut self) {
@@ -78,11 +72,15 @@ impl<'task> Replay<'task> {
 
     /// Replays one batch or finalizes one log, and returns whether there was any work to do.
     async fn step(&mut self) -> Result<bool, Error> {
-        if self.buffer.outage().is_some() || self.deps.state.borrow().account.is_none() {
+        // The merge comes first, because it tells the rules which events have already paged.
+        if self.buffer.outage().is_some()
+            || self.buffer.local().is_some()
+            || self.deps.state.borrow().account.is_none()
+        {
             return Ok(false);
         }
         let Some((log, waiting)) = self.buffer.with_current_log(|log| (log.id, log.waiting())) else {
-            return report::report_oldest(self.buffer, self.commands, self.messenger).await;
+            return report::report_oldest(self.buffer, self.commands, self.deps).await;
         };
         if waiting == 0 {
             self.finish(log).await?;
@@ -182,8 +180,8 @@ impl<'task> Replay<'task> {
         }
     }
 
-    /// Waits for the pipeline to process a batch, and then marks the batch as replayed. Until then, outage pages
-    /// are still sent for its events.
+    /// Waits for the pipeline to process a batch, and then marks the batch as replayed. Until then, another outage
+    /// would decide its events locally.
     async fn complete(&self, log: Uuid, attempt: Attempt) -> Result<(), Error> {
         self.buffer.note_replay_progress();
         self.deps.wake(WakeReason::Intakes);

@@ -1,25 +1,18 @@
-//! Finalizes a replayed log: records the outage and its pages in the shared store, sends the all-clear, and removes
-//! the log.
+//! Finalizes a replayed log: records the outage in the shared store, and removes the log.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use futures_util::stream::{self, StreamExt as _};
 use pd_domain::access::actor::Actor;
 use pd_domain::command::{CommandResult, Operation};
-use pd_domain::decide::outage::all_clear_contact;
-use pd_domain::id::UserId;
-use pd_domain::incident::NotifyOutcome;
-use pd_domain::incident::outage_page::{OutagePage, OutagePageReport};
+use pd_domain::incident::outage_page::OutagePageReport;
 use pd_domain::span::Span;
 use pd_domain::system::activity::{Activity, Disruption, DisruptionKind};
 use pd_store::journal::{Error, FailureKind};
 use uuid::Uuid;
 
-use super::Messenger;
-use super::messages::{self, SENDS_MAX};
-use crate::buffer::{Buffer, Note, RecordedPage};
-use crate::ingest::CommandIntake;
+use crate::buffer::{Buffer, RecordedPage};
+use crate::ingest::{CommandIntake, Deps};
 
 /// Maximum number of alerts per command. This keeps a command and its facts well below the size limit of a journal
 /// entry.
@@ -29,6 +22,8 @@ struct Outage {
     log: Uuid,
     span: Option<Span>,
     events: u64,
+    local_pages: u64,
+    /// The pages of a log that 0.4.0 wrote.
     pages: Vec<RecordedPage>,
 }
 
@@ -37,20 +32,21 @@ struct Outage {
 pub(super) async fn report_oldest(
     buffer: &Buffer,
     commands: &CommandIntake,
-    messenger: &Messenger,
+    deps: &Deps,
 ) -> Result<bool, Error> {
     let oldest = buffer.with_logs(|logs| {
-        let log = logs.first().filter(|log| log.is_drained && log.pages_in_flight == 0)?;
+        let log = logs.first().filter(|log| log.is_drained)?;
         Some(Outage {
             log: log.id,
             span: log.span,
             events: log.events,
+            local_pages: log.local_pages,
             pages: log.pages.values().cloned().collect(),
         })
     });
     let Some(outage) = oldest else { return Ok(false) };
-    for (number, mut activity) in activities(&outage, &messenger.node).into_iter().enumerate() {
-        activity.at = messenger.clock.now();
+    for (number, mut activity) in activities(&outage, deps).into_iter().enumerate() {
+        activity.at = deps.clock.now();
         let key = format!("outage/{}/{number}", outage.log.simple());
         let result =
             commands.submit(Actor::SERVER, Some(key.into()), Operation::RecordActivity(Box::new(activity)));
@@ -59,12 +55,11 @@ pub(super) async fn report_oldest(
             tracing::warn!(%rejection, "cannot record the outage in timelines and reports");
         }
     }
-    send_all_clears(buffer, messenger, &outage).await;
     buffer.remove(outage.log).await?;
     Ok(true)
 }
 
-fn activities(outage: &Outage, node: &Arc<str>) -> Vec<Activity> {
+fn activities(outage: &Outage, deps: &Deps) -> Vec<Activity> {
     let mut activities = Vec::new();
     for RecordedPage { page, items } in &outage.pages {
         let page = Arc::new(page.clone());
@@ -75,51 +70,15 @@ fn activities(outage: &Outage, node: &Arc<str>) -> Vec<Activity> {
         }
     }
     if let Some(span) = outage.span {
-        let outage_pages = outage.pages.iter().filter(|recorded| recorded.page.was_sent()).count() as u64;
-        let kind = DisruptionKind::Buffered { events: outage.events, outage_pages };
-        let disruption = Disruption { span, node: Arc::clone(node), kind };
+        let recorded = outage.pages.iter().filter(|recorded| recorded.page.was_sent()).count() as u64;
+        let is_merged = recorded == 0 && deps.state.borrow().has_format_8();
+        let kind = DisruptionKind::Buffered {
+            events: outage.events,
+            outage_pages: recorded + outage.local_pages,
+            is_merged,
+        };
+        let disruption = Disruption { span, node: deps.node.as_str().into(), kind };
         activities.push(Activity { disruptions: vec![disruption], ..Activity::default() });
     }
     activities
-}
-
-async fn send_all_clears(buffer: &Buffer, messenger: &Messenger, outage: &Outage) {
-    let send = |page: OutagePage| async move {
-        let state = buffer.last_known_state();
-        let Some(contact) = all_clear_contact(&state, &page) else { return };
-        if let Err(error) = buffer.write_note(outage.log, &Note::AllClear { user: page.user }).await {
-            tracing::warn!(%error, "cannot record the all-clear; sending it anyway");
-        }
-        let message = messenger.prepare(&state, page.user, &contact, messenger.new_id(), |_| {
-            messages::all_clear(&messenger.node)
-        });
-        if let NotifyOutcome::Failed { reason } = messenger.send(contact.channel, message).await {
-            tracing::warn!(user = %page.user, %reason, "the all-clear was not delivered");
-        }
-    };
-    stream::iter(all_clear_recipients(buffer, outage).into_values())
-        .for_each_concurrent(SENDS_MAX, send)
-        .await;
-}
-
-/// Returns each user who may have received an outage page, along with their latest page. A user who was also paged
-/// in a later outage is left out, and gets a single all-clear after that outage.
-fn all_clear_recipients(buffer: &Buffer, outage: &Outage) -> BTreeMap<UserId, OutagePage> {
-    let may_have_arrived = |page: &&OutagePage| !matches!(page.outcome, NotifyOutcome::Failed { .. });
-    let mut pages: Vec<_> =
-        outage.pages.iter().map(|recorded| &recorded.page).filter(may_have_arrived).collect();
-    pages.sort_by_key(|page| (page.was_sent(), page.sent_at));
-    let mut recipients: BTreeMap<_, _> = pages.into_iter().map(|page| (page.user, page.clone())).collect();
-    buffer.with_logs(|logs| {
-        for log in logs {
-            if log.id == outage.log {
-                recipients.retain(|user, _| !log.all_clears.contains(user));
-            } else {
-                for page in log.pages.values().map(|recorded| &recorded.page).filter(may_have_arrived) {
-                    recipients.remove(&page.user);
-                }
-            }
-        }
-    });
-    recipients
 }

@@ -89,8 +89,8 @@ pub(crate) fn outage_alert(
     at: Timestamp,
 ) -> OutageAlert {
     let impact = if is_buffering {
-        "This server is buffering new events on its own disk and sending outage pages for them, but nobody can \
-         acknowledge and existing incidents do not escalate, so investigate now."
+        "Paging continues, and responders can act on incidents. However, new events may be stored only on this \
+         server's disk, and nobody may be able to sign in or change the configuration, so investigate now."
     } else {
         "Events sent to this server may be delayed or rejected. Events that it already accepted are safe. \
          It will not page anyone until the problem is fixed, so investigate now."

@@ -187,6 +187,6 @@ impl<S: Stage> Loop<S> {
 
     pub(super) fn publish_replica(&self) {
         self.publishers.replica.send_replace(Arc::new(self.replica.clone()));
-        self.publishers.state.send_replace(Arc::clone(&self.replica.state));
+        self.publishers.publish_state(Arc::clone(&self.replica.state));
     }
 }

@@ -38,7 +38,7 @@ impl<S: Stage> Loop<S> {
 
     /// Publishes a partial state, which readers see instead of an empty state until loading finishes.
     pub fn publish_part(&self, part: S::State) {
-        self.publishers.state.send_replace(Arc::new(part));
+        self.publishers.publish_state(Arc::new(part));
     }
 
     /// Continues from this replica, so that the stage need not load its state when it runs.

@@ -50,6 +50,7 @@ pub use error::Error;
 pub use overtaking::Priority;
 pub use ownership::WorkKind;
 pub use process_env::{Handle, ProcessEnv, Settings};
+pub use publishers::View;
 pub use read_barrier::{ReadBarrier, Stale};
 pub use replica::{Replica, snapshot_digest};
 pub use replica_history::ReplicaHistory;

@@ -12,6 +12,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
+use super::publishers::View;
 use super::{Error, Replica, ReplicaHistory, Sharing, Stage, Status, Watchdog};
 
 /// The clock, randomness, stores and shutdown signal that a process provides to its stages.
@@ -101,6 +102,7 @@ pub struct Handle<S: Stage> {
     pub replica: watch::Receiver<Arc<Replica<S>>>,
     /// The same state without its journal position, which is all that most readers need.
     pub state: watch::Receiver<Arc<S::State>>,
+    pub view: Arc<View<S::State>>,
     pub status: watch::Receiver<Status>,
     /// On a shared store, the replica has every entry that was appended before this monotonic time.
     pub synced_at: watch::Receiver<Duration>,
@@ -114,6 +116,20 @@ pub struct Handle<S: Stage> {
 }
 
 impl<S: Stage> Handle<S> {
+    /// The state to show to users and to compose messages from. It differs from `state` only during a hold.
+    pub fn view(&self) -> watch::Receiver<Arc<S::State>> {
+        self.view.state.subscribe()
+    }
+
+    /// Freezes the stage during a database outage, and shows a local state in its place.
+    pub(crate) fn hold(&self, local: Arc<S::State>) {
+        self.view.set(true, || local);
+    }
+
+    pub(crate) fn release(&self) {
+        self.view.set(false, || Arc::clone(&self.replica.borrow().state));
+    }
+
     /// Returns the position below which the stage has consumed every entry of this journal.
     pub fn consumed(&self, log: &JournalName) -> Seq {
         self.replica.borrow().cursors.get(log).map_or(Seq::FIRST, |cursor| cursor.next)
@@ -125,6 +141,7 @@ impl<S: Stage> Clone for Handle<S> {
         Self {
             replica: self.replica.clone(),
             state: self.state.clone(),
+            view: Arc::clone(&self.view),
             status: self.status.clone(),
             synced_at: self.synced_at.clone(),
             local: self.local.clone(),

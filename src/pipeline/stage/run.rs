@@ -111,6 +111,7 @@ impl<S: Stage> Loop<S> {
             synced_at: publishers.synced_at.subscribe(),
             replica: publishers.replica.subscribe(),
             state: publishers.state.subscribe(),
+            view: Arc::clone(&publishers.view),
             status: publishers.status.subscribe(),
             history: publishers.history.subscribe(),
             local,
@@ -194,13 +195,17 @@ impl<S: Stage> Loop<S> {
             if was_cut_off && !self.is_cut_off() {
                 self.local_inputs.extend(self.stage.store_recovered());
             }
-            if *self.settings.frozen.borrow() || self.is_cut_off() {
+            if *self.settings.frozen.borrow() || self.publishers.view.is_held() || self.is_cut_off() {
                 self.env.sleep(self.poll_interval()).await;
                 continue;
             }
             self.handle_dead_peers();
             self.update_sources(wake_reasons);
             self.read_sources().await?;
+            // An outage may have begun while the reads were hanging.
+            if self.publishers.view.is_held() {
+                continue;
+            }
             self.take_local_inputs();
             self.decide_takeovers();
             self.watch_clock();

@@ -14,6 +14,7 @@ use pd_domain::access::actor::Actor;
 use pd_domain::command::{CommandResult, Operation};
 use pd_domain::event::EventAddress;
 use pd_domain::incident::StoredEvent;
+use pd_pipeline::buffer::Buffer;
 use pd_pipeline::drill::run::Drills;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::ingest::{CommandIntake, IngestError, SubmitError};
@@ -26,6 +27,9 @@ use tokio::sync::watch;
 
 use crate::startup::key_guard::{self, KeyGuard};
 
+/// This is long enough that the CLI reports the outage at once, instead of retrying silently.
+const OUTAGE_RETRY_AFTER: Duration = Duration::from_mins(2);
+
 pub(super) struct RawEventSource(pub(super) RawEvents);
 
 impl api::EventSource for RawEventSource {
@@ -34,11 +38,17 @@ impl api::EventSource for RawEventSource {
     }
 }
 
-pub(super) struct IncidentStateReader(pub(super) watch::Receiver<Arc<stage::Replica<Incidents>>>);
+pub(super) struct IncidentStateReader {
+    pub(super) replica: watch::Receiver<Arc<stage::Replica<Incidents>>>,
+    pub(super) buffer: Option<Buffer>,
+}
 
 impl api::StateReader for IncidentStateReader {
     fn current(&self) -> api::StateAt {
-        let replica = self.0.borrow();
+        if let Some(local) = self.buffer.as_ref().and_then(Buffer::local) {
+            return api::StateAt { next_slot: local.version, state: local.state };
+        }
+        let replica = self.replica.borrow();
         api::StateAt { next_slot: replica.next.0, state: Arc::clone(&replica.state) }
     }
 }
@@ -106,6 +116,10 @@ impl api::Commands for CommandSubmitter {
                 SubmitError::Rejected(IngestError::Overloaded) => {
                     api::SubmitError::Overloaded { retry_after: retry_after() }
                 }
+                SubmitError::NeedsDatabase(reason) => api::SubmitError::Unavailable {
+                    reason: reason.to_owned(),
+                    retry_after: OUTAGE_RETRY_AFTER,
+                },
                 SubmitError::Rejected(reason) => {
                     api::SubmitError::Unavailable { reason: reason.to_string(), retry_after: retry_after() }
                 }

@@ -57,7 +57,7 @@ pub(crate) struct LocalDrillHost {
 
 impl LocalDrillHost {
     fn state(&self) -> Arc<State> {
-        Arc::clone(&self.sources.incidents.state.borrow())
+        Arc::clone(&self.sources.incidents.view().borrow())
     }
 
     async fn submit(&self, operation: Operation) -> Result<CommandOutput, String> {
@@ -342,7 +342,7 @@ impl DrillHost for LocalDrillHost {
 
     fn wait_for_change(&self, limit: Duration) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let mut state = self.sources.incidents.state.clone();
+            let mut state = self.sources.incidents.view();
             state.mark_unchanged();
             // Once the stage has stopped, nothing can change, so wait for the timeout.
             let changed = async {

@@ -13,6 +13,7 @@ use axum::http::StatusCode;
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
 use pd_base::disk;
+use pd_wire::buffer::Mode;
 
 use crate::startup::data_dir::DataDir;
 use crate::status::StatusSources;
@@ -36,7 +37,8 @@ struct RolloutCheck {
 
 impl RolloutCheck {
     fn passes(&self) -> bool {
-        if !self.sources.has_started() {
+        // A start through a peer's connection does not prove that this revision can connect.
+        if !self.sources.has_started() || self.sources.buffer_mode() != Mode::Normal {
             return self.is_verified.load(Ordering::Relaxed) && self.sources.can_serve_from_buffer();
         }
         if !self.is_verified.swap(true, Ordering::Relaxed)

@@ -5,14 +5,15 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::extract::{Request, State};
-use axum::http::Method;
+use axum::http::{StatusCode, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse as _, Response};
+use pd_api::html::{self, Notice};
+use pd_base::clock::SharedClock;
 use pd_pipeline::buffer::Buffer;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::stage::{Handle, ReadBarrier};
 use pd_wire::status::STALE_HEADER;
-use tower::ServiceExt as _;
 
 use crate::startup::key_guard::{self, KeyGuard};
 
@@ -28,9 +29,7 @@ pub(crate) struct StateGate {
     pub(crate) barrier: Option<ReadBarrier>,
     pub(crate) key_guard: KeyGuard,
     pub(crate) buffer: Option<Buffer>,
-    /// Serves the routes that [`works_without_database`] accepts, using the saved configuration. This is needed
-    /// after a restart during an outage.
-    pub(crate) saved_routes: Option<Router>,
+    pub(crate) clock: SharedClock,
 }
 
 impl StateGate {
@@ -44,13 +43,14 @@ impl StateGate {
             return None;
         }
         let blocker = status.start_blocker.clone().or_else(|| status.blocked.clone());
-        let reason = blocker.unwrap_or_else(|| "the server is loading its data".to_owned());
-        if self.buffer.as_ref().is_some_and(|buffer| buffer.status().events > 0) {
-            return Some(format!(
-                "the server cannot reach its database; run `pd status` to see the buffered alerts ({reason})"
-            ));
-        }
-        Some(reason)
+        Some(blocker.unwrap_or_else(|| "the server is loading its data".to_owned()))
+    }
+
+    /// During a database outage, catches up with the other servers, and returns how long the outage has lasted.
+    async fn catch_up_locally(&self) -> Option<Duration> {
+        let buffer = self.buffer.as_ref()?;
+        buffer.refresh().await;
+        Some(self.clock.now().since(buffer.local()?.since))
     }
 }
 
@@ -58,48 +58,46 @@ async fn respond_when_current(State(gate): State<Arc<StateGate>>, request: Reque
     if UNGATED_PATHS.contains(&request.uri().path()) {
         return next.run(request).await;
     }
-    if let Some(reason) = gate.loading_reason() {
-        if let Some(saved) = gate.saved_routes.clone().filter(|_| works_without_database(&request)) {
-            let Ok(mut response) = saved.oneshot(request).await;
-            // Return only successful responses. A failure may just mean that the token is newer than the saved
-            // configuration.
-            if response.status().is_success() {
-                let age = gate.buffer.as_ref().and_then(Buffer::saved_state_age).unwrap_or_default();
-                response.headers_mut().insert(STALE_HEADER, age.as_secs().into());
-                return response;
-            }
-        }
-        return unavailable(reason);
-    }
+    let accepted = request.headers().get(header::ACCEPT).and_then(|value| value.to_str().ok());
+    let is_browser = accepted.is_some_and(|types| types.contains("text/html"));
     if gate.key_guard.blocks_path(request.uri().path()) {
-        return unavailable(key_guard::REASON.to_owned());
+        return unavailable(key_guard::REASON, is_browser);
     }
-    let stale = match &gate.barrier {
-        Some(barrier) => barrier.wait().await.err(),
-        None => None,
-    };
-    if gate.incidents.state.borrow().account.is_none() {
-        return unavailable("the installation is being set up".to_owned());
+    let mut stale_for = gate.catch_up_locally().await;
+    if stale_for.is_none() {
+        if let Some(reason) = gate.loading_reason() {
+            return unavailable(&reason, is_browser);
+        }
+        if let Some(barrier) = &gate.barrier {
+            stale_for = barrier.wait().await.err().map(|stale| stale.age);
+        }
+        if gate.incidents.state.borrow().account.is_none() {
+            return unavailable("the installation is being set up", is_browser);
+        }
     }
     let mut response = next.run(request).await;
-    if let Some(stale) = stale {
-        response.headers_mut().insert(STALE_HEADER, stale.age.as_secs().into());
+    // The token may be newer than the copy on this server's disk.
+    if response.status() == StatusCode::UNAUTHORIZED && gate.loading_reason().is_some() {
+        return unavailable(
+            "the database is unavailable, so this server cannot verify the token",
+            is_browser,
+        );
+    }
+    if let Some(age) = stale_for {
+        response.headers_mut().insert(STALE_HEADER, age.as_secs().into());
     }
     response
 }
 
-/// Whether the request can be served while the database is down. This is true of the requests that
-/// `pd trigger --service` makes, and of the status endpoint, which lists the buffered alerts.
-fn works_without_database(request: &Request) -> bool {
-    let segments: Vec<_> = request.uri().path().split('/').skip(1).collect();
-    matches!(
-        (request.method(), &segments[..]),
-        (&Method::GET, ["status" | "services"]) | (&Method::POST, ["services", _, "events"])
-    )
-}
-
 /// Responds with a 503. Serving from an empty state would instead reject every token with a 401, which clients do
 /// not retry.
-fn unavailable(reason: String) -> Response {
-    pd_api::Error::unavailable(reason, RETRY_AFTER).into_response()
+fn unavailable(reason: &str, is_browser: bool) -> Response {
+    if is_browser {
+        let text =
+            "Nothing was changed. This server is starting or cannot use its database. Try again in a minute.";
+        let page =
+            html::notice(StatusCode::SERVICE_UNAVAILABLE, &Notice::new("Temporarily unavailable", text));
+        return ([(header::RETRY_AFTER, RETRY_AFTER.as_secs())], page).into_response();
+    }
+    pd_api::Error::unavailable(reason.to_owned(), RETRY_AFTER).into_response()
 }

@@ -12,6 +12,7 @@ use url::Url;
 
 use super::Server;
 use super::intake::{self, Writers};
+use super::outage::PeerLinks;
 use super::pipeline::Pipeline;
 use crate::adapters::latest_state::LocalReplicas;
 use crate::drills::fault_injection::FaultInjector;
@@ -21,7 +22,7 @@ use crate::startup::key_guard::KeyGuard;
 use crate::status::StatusSources;
 use crate::status::load::Load;
 use crate::stores::append_timings::AppendTimings;
-use crate::stores::{Stores, disk_space, outage_buffer};
+use crate::stores::{Stores, disk_space};
 use crate::systemd::watchdog::Loops;
 use crate::{Error, ServeOptions, background};
 
@@ -48,8 +49,8 @@ impl Server {
     ) -> Result<(Self, Pipeline), Error> {
         let Resources {
             data_dir,
-            stores,
-            env,
+            mut stores,
+            mut env,
             url,
             appends,
             resource_health,
@@ -61,7 +62,10 @@ impl Server {
         let serving = CancellationToken::new();
         let data_dir = Arc::new(data_dir);
         let loops = Loops::new(sd_notify::watchdog_enabled(), Arc::clone(&env.clock));
+        let links = PeerLinks::connect(config, &data_dir, &url, &mut stores, &mut env).await?;
         let deps = StageDeps {
+            data: &options.data,
+            peers: &links.peers,
             config,
             data_dir: &data_dir,
             env: &env,
@@ -70,7 +74,7 @@ impl Server {
             threads: stage_threads,
             faults: &faults,
         };
-        let Stages { incidents, notify, wakeup, dispatcher, epoch, store_health, transports, tasks } =
+        let Stages { incidents, notify, wakeup, dispatcher, epoch, store_health, transports, buffer, tasks } =
             stages::build(&deps).await?;
 
         let barrier = config
@@ -78,7 +82,6 @@ impl Server {
             .are_shared()
             .then(|| ReadBarrier::new(incidents.synced_at.clone(), wakeup.clone(), Arc::clone(&env.clock)));
         let (publish_closed, closed) = watch::channel(None);
-        let buffer = outage_buffer::open(config.buffer, &options.data, incidents.state.clone(), &env).await?;
         let deps = Deps {
             store: Arc::clone(&stores.intakes),
             clock: Arc::clone(&env.clock),
@@ -105,7 +108,7 @@ impl Server {
         let load = Load::measure(appends, event_admission, Arc::clone(&env.clock), env.shutdown.clone());
         let (work, heartbeat, job_statuses) =
             background::background_jobs(config, &env, &stores, &incidents, &notify, (&load, options.pace()));
-        let pipeline = Pipeline { stages: tasks, jobs: Box::pin(work), intake, intake_deps: deps };
+        let pipeline = Pipeline { stages: tasks, jobs: Box::pin(work), intake, intake_deps: deps, links };
         let problem = watch::Sender::new(None);
         let peers = watch::Sender::default();
         let sources = Arc::new(StatusSources {
@@ -159,6 +162,7 @@ impl Server {
             store_health,
             problem,
             peers,
+            peer_routes: axum::Router::new(),
             refresh_peers: Arc::default(),
             faults,
             loops,

@@ -6,10 +6,8 @@ use axum::Router;
 use pd_api::deps::Commands;
 use pd_api::inbound::{self, Inbound};
 use pd_channels::twilio::incoming::Calls;
-use pd_pipeline::buffer::Buffer;
 use pd_pipeline::ingest;
 use pd_pipeline::intake_journal::RawEvents;
-use tokio::sync::watch;
 
 use super::Server;
 use crate::Error;
@@ -32,7 +30,8 @@ impl Server {
             StoreKind::Files(intakes) => Some(Arc::clone(intakes)),
             StoreKind::Clusters(_) => None,
         };
-        let raw_events = RawEvents::new(Arc::clone(&self.stores.intakes), Arc::clone(&self.stores.archive));
+        let raw_events = RawEvents::new(Arc::clone(&self.stores.intakes), Arc::clone(&self.stores.archive))
+            .with_buffer(self.sources.buffer.clone());
         let (streams, joins) = pd_api::stream::subscribe_queue();
         let inbound = self.inbound(config, raw_events.clone())?;
         let event_routes = ingest::router(self.events.clone()).merge(inbound.router());
@@ -46,9 +45,12 @@ impl Server {
         let recorder = Arc::new(self.start_recorder(predecessor, Arc::clone(&token_uses)));
         let oidc = crate::preflight::identity_provider(config, &self.env.clock)?;
         let deps = pd_api::deps::Deps {
-            incidents: self.incidents.state.clone(),
-            notify: self.sources.notify.state.clone(),
-            state_reader: Arc::new(adapters::IncidentStateReader(self.incidents.replica.clone())),
+            incidents: self.incidents.view(),
+            notify: self.sources.notify.view(),
+            state_reader: Arc::new(adapters::IncidentStateReader {
+                replica: self.incidents.replica.clone(),
+                buffer: self.sources.buffer.clone(),
+            }),
             archive: Arc::clone(&self.stores.archive),
             events: Arc::new(adapters::RawEventSource(raw_events)),
             commands,
@@ -110,21 +112,17 @@ impl Server {
             self.serving.clone().run_until_cancelled_owned(pd_api::send_weekly_reports(deps.clone())),
         );
         let gate = StateGate {
+            clock: Arc::clone(&self.env.clock),
             incidents: self.incidents.clone(),
             barrier: self.barrier.clone(),
             key_guard: self.key_guard.clone(),
             buffer: self.sources.buffer.clone(),
-            saved_routes: self.sources.buffer.as_ref().and_then(Buffer::saved_state).map(|saved| {
-                let deps = pd_api::deps::Deps { incidents: watch::channel(saved).1, ..deps.clone() };
-                let (api, routes) = pd_api::authenticated_routes(deps, streams.clone());
-                pd_api::router(&api, routes)
-            }),
         };
         let rest = gate.wrap(pd_app::router(deps, streams, oidc));
         let ids = Arc::clone(&self.env.ids);
         let rest = request_limits::requests(rest, config.limits.requests, self.sources.load.clone(), ids);
         let rest = crate::listen::rollout_check::wrap(rest, &self.sources, &self.data_dir);
-        Ok(pd_api::normalize_paths(event_routes.fallback_service(rest)))
+        Ok(pd_api::normalize_paths(event_routes.merge(self.peer_routes.clone()).fallback_service(rest)))
     }
 
     fn inbound(&self, config: &Config, events: RawEvents) -> Result<Arc<Inbound>, Error> {

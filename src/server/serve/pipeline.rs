@@ -2,16 +2,17 @@
 
 use std::sync::Arc;
 
+use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use pd_pipeline::compiled::CompiledStage as _;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::ingest::{self, Deps, FirstIntake};
 use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::notify::updates;
-use pd_pipeline::outage;
 use pd_store::journal;
 
 use super::Server;
+use super::outage::PeerLinks;
 use crate::Error;
 use crate::stages::Tasks;
 use crate::startup::epoch;
@@ -26,6 +27,7 @@ pub(super) struct Pipeline {
     /// an event has already arrived.
     pub(super) intake: FirstIntake,
     pub(super) intake_deps: Deps,
+    pub(super) links: PeerLinks,
 }
 
 impl Server {
@@ -52,22 +54,23 @@ impl Server {
                 .block_start(move |state| format_upgrade::start_blocker(state, &peers.borrow(), clock.now()));
         }
         let Pipeline {
-            stages: Tasks { incidents, notify, sends, updates, messenger, .. },
+            stages: Tasks { incidents, notify, sends, updates, .. },
             jobs,
             intake,
             intake_deps,
+            links,
         } = pipeline;
+        let outage = self.start_outage_tasks(links, threads).await;
         self.stages.spawn_on(self.loops.watch("incidents", Incidents::run(incidents)), threads);
         if matches!(self.stores.kind, StoreKind::Files(_)) {
             // Determine the epoch before anything can be sent, because the messages in a restored backup may have
             // been sent already.
             self.epoch.send_replace(Some(epoch::epoch(&self.data_dir, &self.env, &self.incidents).await?));
         }
-        if let Some(buffer) = intake_deps.buffer.clone() {
-            let outage_task = outage::run(buffer, intake_deps.clone(), self.commands.clone(), messenger);
-            // Run the outage task on the stage threads, because its dry runs use as much CPU as a stage. The task
-            // keeps the command intake open, so it must stop when the listener does.
-            threads.spawn(self.serving.clone().run_until_cancelled_owned(outage_task));
+        if let Some(outage) = outage.clone() {
+            // This task keeps the command intake open, so it must stop when the listener does.
+            let writing = outage.write_to_store(intake_deps.clone(), self.commands.clone());
+            threads.spawn(self.serving.clone().run_until_cancelled_owned(writing));
         }
         // If this fails, for example on a full disk, the process still serves reads and tries again when the next
         // input arrives.
@@ -79,7 +82,10 @@ impl Server {
             jobs.await;
             Ok(())
         });
-        let sending = sends.run(self.sources.notify.local.clone(), self.sending.clone());
+        let sending = match outage {
+            Some(outage) => outage.send(sends, self.sending.clone()).boxed(),
+            None => sends.run(self.sources.notify.local.clone(), self.sending.clone()).boxed(),
+        };
         self.sends.spawn(self.loops.watch("sending", sending));
         tokio::spawn(self.env.shutdown.clone().run_until_cancelled_owned(updates::run(updates)));
         Ok(())

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use pd_api::deps::Deps;
 use pd_api::replies::{Peers, Polling, follow_ringing};
+use pd_wire::buffer::Mode;
 
 use super::Server;
 use crate::status::peers;
@@ -13,10 +14,13 @@ impl Server {
     pub(super) fn start_polling(&self, deps: &Deps) {
         let reports = self.peers.subscribe();
         let clock = Arc::clone(&self.env.clock);
+        let buffer = self.sources.buffer.clone();
         let peers = matches!(self.stores.kind, StoreKind::Clusters(_)).then(|| Peers {
             process: self.env.process,
             is_running: Arc::new(move |process| {
-                peers::may_be_running(&reports.borrow(), process, clock.now())
+                // Status reports need the database. Without it, polling is assigned to the server that pages.
+                buffer.as_ref().is_some_and(|buffer| buffer.mode() != Mode::Normal)
+                    || peers::may_be_running(&reports.borrow(), process, clock.now())
             }),
         });
         for provider in &self.sources.transports.polled {

@@ -17,6 +17,7 @@ use std::sync::Arc;
 use pd_base::ids::Ids;
 use pd_domain::state::State;
 use pd_domain::user::User;
+use pd_pipeline::buffer::Buffer;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::ingest::CommandIntake;
 use pd_pipeline::keyring;
@@ -35,6 +36,7 @@ pub(super) struct Startup {
     pub(super) commands: CommandIntake,
     pub(super) contexts: Option<PathBuf>,
     pub(super) url: Url,
+    pub(super) buffer: Option<Buffer>,
     pub(super) key_guard: key_guard::KeyGuard,
     /// The current epoch. No notification is sent until it is set.
     pub(super) epoch: watch::Sender<Option<u32>>,
@@ -59,6 +61,10 @@ impl Startup {
         });
         if loaded.await.is_err() {
             return;
+        }
+        // The commands below are rejected until an outage has been merged.
+        if let Some(buffer) = &self.buffer {
+            buffer.wait_for_local(false).await;
         }
         self.commands.migrate_legacy_data().await;
         if self.incidents.state.borrow().account.is_none() && !self.ensure_installed().await {

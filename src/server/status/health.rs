@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_domain::user::channel::{Channel, Provider};
+use pd_pipeline::buffer::Buffer;
 use pd_pipeline::stage;
+use pd_wire::buffer::Mode;
 use pd_wire::status::Health;
 
 use super::{StatusSources, failing_channels};
@@ -44,7 +46,7 @@ fn evaluate(observed: Observations) -> Health {
 impl StatusSources {
     pub(super) fn health(&self) -> Health {
         evaluate(Observations {
-            intake: self.intake_blocker().or_else(|| self.buffer.as_ref()?.outage()),
+            intake: self.intake_blocker().or_else(|| self.buffer_problem()),
             stopped_stage: self.stopped_stage().or_else(|| self.stuck_stage()),
             startup: self.startup_blocker(),
             stall: self.stall(),
@@ -95,6 +97,20 @@ impl StatusSources {
         let status = self.incidents.status.borrow();
         let unreadable = status.blocked.clone().filter(|_| status.loading && status.stopped);
         status.start_blocker.clone().or(unreadable)
+    }
+
+    pub(crate) fn buffer_mode(&self) -> Mode {
+        self.buffer.as_ref().map_or(Mode::Normal, Buffer::mode)
+    }
+
+    /// Why the server is working without its own connection to the store, if it is.
+    fn buffer_problem(&self) -> Option<String> {
+        let reason = match self.buffer_mode() {
+            Mode::Normal => return self.buffer.as_ref()?.outage(),
+            Mode::Recovering => "the server is recovering from a database outage",
+            Mode::Relayed | Mode::Standby | Mode::Paging => "the database is not responding",
+        };
+        Some(self.store_problem().unwrap_or_else(|| reason.to_owned()))
     }
 
     /// Whether events would go to the outage buffer if the store failed.

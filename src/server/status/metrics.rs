@@ -69,7 +69,7 @@ impl Collector for StatusCollector {
             ("incidents", self.sources.incidents.status.borrow().clone()),
             ("notify", self.sources.notify.status.borrow().clone()),
         ];
-        let state = Arc::clone(&self.sources.incidents.state.borrow());
+        let state = Arc::clone(&self.sources.incidents.view().borrow());
         let undone = process.stages.iter().map(|s| (s.name.as_str(), s.oldest_undone_seconds));
         let undone = undone.map(|(stage, age)| (vec![("stage", stage.to_owned())], ConstGauge::new(age)));
         family(&mut encoder, "oldest_undone_seconds", "Age of the oldest unprocessed work.", undone)?;
@@ -138,7 +138,7 @@ impl Collector for StatusCollector {
         family(
             &mut encoder,
             "outage_pages",
-            "Outage pages that this server has sent.",
+            "Pages that this server has sent without its database.",
             [(Labels::new(), ConstCounter::new(buffer.outage_pages))],
         )?;
         family(&mut encoder, "incidents", "Incidents not yet archived.", incidents(&state))?;
@@ -146,7 +146,7 @@ impl Collector for StatusCollector {
             &mut encoder,
             "incidents_opened",
             "Total incidents opened.",
-            [(Labels::new(), ConstCounter::new(state.incidents_total))],
+            [(Labels::new(), ConstCounter::new(state.incidents_opened()))],
         )?;
         family(
             &mut encoder,

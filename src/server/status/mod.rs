@@ -177,6 +177,15 @@ impl StatusSources {
         if let Some(error) = buffer.disk_error() {
             return Some(format!("cannot write to the outage buffer: {error}"));
         }
+        let unreachable = self.peers.borrow().iter().find_map(|report| {
+            let peer = &report.process;
+            let is_running = peer.health.ready && peers::is_recent(report, self.clock.now());
+            let error = buffer.peers().error(&peer.node).filter(|_| is_running)?;
+            Some(format!("cannot reach {} at {error}; if it is running, check its `[buffer] peer_url`, or both servers will page during a database outage", peer.node))
+        });
+        if unreachable.is_some() {
+            return unreachable;
+        }
         let needs_upgrade = buffer.settings().is_enabled
             && !buffer.is_usable()
             && buffer.last_known_state().account.is_some();
@@ -245,8 +254,8 @@ impl StatusSources {
             publish.send_if_modified(|published| {
                 if published.health.ready != current.health.ready {
                     match current.health.why_not.first() {
-                        Some(reason) if self.can_buffer() && self.store_intake_outage().is_some() => {
-                            tracing::error!(reason, "this server can send only outage pages");
+                        Some(reason) if self.can_buffer() && self.store_problem().is_some() => {
+                            tracing::error!(reason, "this server cannot reach its database");
                         }
                         Some(reason) => tracing::error!(reason, "this server cannot page"),
                         None => tracing::info!("ready to page"),

@@ -8,6 +8,7 @@ use pd_base::disk;
 use pd_base::time::Timestamp;
 use pd_domain::state::State;
 use pd_pipeline::buffer::{Buffer, Settings};
+use pd_pipeline::peers::Peers;
 use pd_pipeline::self_monitor::resource_health::DamagedBuffer;
 use pd_pipeline::stage::ProcessEnv;
 use pd_store::journal;
@@ -25,17 +26,18 @@ pub(crate) async fn open(
     settings: Settings,
     data: &Path,
     state: watch::Receiver<Arc<State>>,
+    peers: &Peers,
     env: &ProcessEnv,
 ) -> Result<Option<Buffer>, Error> {
     let path = data.join(FILE);
-    let mut opened = open_file(settings, &path, state.clone(), env).await;
+    let mut opened = open_file(settings, &path, state.clone(), peers, env).await;
     if let Err(Failure { reason, is_damage: true }) = &opened {
         let moved = set_aside(&path, env.clock.now()).map_err(|error| Error::Buffer {
             path: path.clone(),
             reason: format!("it is damaged and cannot be renamed: {error}"),
         })?;
         tracing::error!(reason, file = %moved.display(), "set the damaged outage buffer aside");
-        opened = open_file(settings, &path, state, env).await;
+        opened = open_file(settings, &path, state, peers, env).await;
     }
     opened.map_err(|failure| Error::Buffer { path, reason: failure.reason })
 }
@@ -60,6 +62,7 @@ async fn open_file(
     settings: Settings,
     path: &Path,
     state: watch::Receiver<Arc<State>>,
+    peers: &Peers,
     env: &ProcessEnv,
 ) -> Result<Option<Buffer>, Failure> {
     if !settings.is_enabled && !path.exists() {
@@ -75,7 +78,14 @@ async fn open_file(
             OpenError::Foreign { .. } => Failure { reason: "not a pd database".to_owned(), is_damage: true },
             other => Failure { reason: other.to_string(), is_damage: false },
         })?;
-    let buffer = Buffer::open(Arc::new(disk), settings, state, Arc::clone(&env.clock), Arc::clone(&env.ids));
+    let buffer = Buffer::open(
+        Arc::new(disk),
+        settings,
+        state,
+        peers.clone(),
+        Arc::clone(&env.clock),
+        Arc::clone(&env.ids),
+    );
     buffer.await.map(Some).map_err(|error| Failure {
         reason: error.to_string(),
         is_damage: matches!(error, journal::Error::Damaged(_)),

@@ -23,6 +23,7 @@
 //!
 //! The conformance suite in `tests/` checks every implementation against these guarantees.
 
+pub mod base64_bytes;
 mod name;
 mod store_marker;
 pub mod validation;
@@ -75,7 +76,7 @@ impl fmt::Debug for Seq {
 }
 
 /// The data written by one append: a batch, with its writer and timestamp.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Entry {
     /// A UUID v7 that is generated once per entry. It distinguishes a retried append from another writer's entry.
     pub id: Uuid,
@@ -84,10 +85,11 @@ pub struct Entry {
     pub at: Timestamp,
     pub format: u16,
     /// At most [`ENTRY_BYTES_MAX`] bytes.
+    #[serde(with = "base64_bytes")]
     pub body: Bytes,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum AppendResult {
     /// The entry is durably stored in the slot.
     Appended,
@@ -97,7 +99,7 @@ pub enum AppendResult {
     Sealed,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum ReadResult {
     /// Consecutive entries starting at the requested slot. The run is empty if that slot is not written yet.
     Run {
@@ -129,7 +131,7 @@ pub struct Snapshot {
 }
 
 /// Where a journal starts and ends.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Extent {
     /// The first slot that is not truncated. If the journal has no entries, this is the next slot to be written.
     pub first: Seq,
@@ -149,7 +151,7 @@ impl Extent {
 }
 
 /// Whether a failed operation may have taken effect.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum FailureKind {
     /// The operation did not take effect and never will.
     NotDone,
@@ -157,7 +159,7 @@ pub enum FailureKind {
     Unknown,
 }
 
-#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error, Serialize, Deserialize)]
 pub enum Error {
     /// The store is unreachable or did not respond in time. The caller should retry.
     #[error("the store is unavailable: {reason}")]

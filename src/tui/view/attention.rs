@@ -11,7 +11,6 @@ use crate::model::Model;
 use crate::text::{clean, cut, width};
 
 const OUTAGE_LABEL: &str = "OUTAGE";
-const BUFFERED_ALERTS_SHOWN: usize = 5;
 
 pub(super) struct Announcement {
     label: &'static str,
@@ -21,31 +20,18 @@ pub(super) struct Announcement {
 }
 
 pub(super) fn lines(model: &Model) -> Vec<Announcement> {
-    let mut lines = outage(model).unwrap_or_default();
+    let mut lines = Vec::from_iter(outage(model));
     if model.shows_list() {
         lines.extend([responder_request(model), handoff(model), cover_request(model)].into_iter().flatten());
     }
     lines
 }
 
-/// Returns the outage banner, which appears on every screen. When the incident list is shown, the banner is
-/// followed by the buffered alerts, which are not incidents yet.
-fn outage(model: &Model) -> Option<Vec<Announcement>> {
+/// Returns the outage banner, which appears on every screen.
+fn outage(model: &Model) -> Option<Announcement> {
     let process = &model.data.status.as_ref()?.process;
-    let buffer = process.buffer.as_ref()?;
-    let line = |label, text: String| Announcement { label, text: clean(&text), keys: String::new() };
-    let mut lines = vec![line(OUTAGE_LABEL, buffer.banner(&process.node)?)];
-    if !model.shows_list() {
-        return Some(lines);
-    }
-    for alert in buffer.alerts.iter().take(BUFFERED_ALERTS_SHOWN) {
-        lines.push(line("alert", format!("{} ({}, {})", alert.title, alert.service, alert.status)));
-    }
-    let more = buffer.alerts.len().saturating_sub(BUFFERED_ALERTS_SHOWN) as u64 + buffer.more_alerts;
-    if more > 0 {
-        lines.push(line("", format!("and {more} more; run `pd status` for a longer list")));
-    }
-    Some(lines)
+    let banner = process.buffer.as_ref()?.banner(&process.node)?;
+    Some(Announcement { label: OUTAGE_LABEL, text: clean(&banner), keys: String::new() })
 }
 
 fn responder_request(model: &Model) -> Option<Announcement> {

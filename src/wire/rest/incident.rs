@@ -219,6 +219,9 @@ pub struct ResolveReason {
     #[serde(rename = "type")]
     pub kind: String,
     pub incident: Option<Reference>,
+    /// Whether `pd` merged the incident because two servers opened it during a database outage. A `pd` extension.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub duplicate: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]

@@ -273,7 +273,7 @@ fn does_all_work(rig: &Rig) -> bool {
 }
 
 /// Creates the keyspace named in a store URL, along with its tables.
-fn create_keyspace(url: &str) {
+pub(crate) fn create_keyspace(url: &str) {
     let StoreUrl::Cassandra(url) = url.parse().unwrap() else { panic!("{url} is no cluster") };
     let access = Access { url, cassandra: Cassandra::default() };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();

@@ -147,9 +147,7 @@ impl Figures {
             page_max: accepted.iter().filter_map(page).max().unwrap_or_default(),
             recovered: (impact == Impact::Outage)
                 .then(|| recovery_time(sent, installation.servers.len(), times)),
-            buffering: installation
-                .has_buffer()
-                .then(|| Buffering::collect(installation, sent, &webhooks.first)),
+            buffering: installation.has_buffer().then(|| Buffering::collect(sent, &webhooks.first)),
             takeovers: installation.takeovers_since(times.broken),
         }
     }

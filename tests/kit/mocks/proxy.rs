@@ -45,6 +45,11 @@ impl Front {
         Arc::strong_count(&self.open) - 1
     }
 
+    /// Closes the open connections, and closes new ones as soon as they are accepted.
+    pub fn cut(&self) {
+        self.upstream.as_ref().unwrap().send_replace(None);
+    }
+
     /// Closes the open connections, and forwards new ones to the server at this URL.
     pub fn forward_to(&self, url: &str) {
         let authority = url.split('/').nth(2).unwrap();
@@ -83,5 +88,7 @@ async fn serve(socket: TcpSocket, mut upstream: watch::Receiver<Option<SocketAdd
 
 async fn forward(mut client: TcpStream, to: SocketAddr, _counted: Option<Arc<()>>) -> std::io::Result<()> {
     let mut server = TcpStream::connect(to).await?;
+    client.set_nodelay(true)?;
+    server.set_nodelay(true)?;
     tokio::io::copy_bidirectional(&mut client, &mut server).await.map(drop)
 }

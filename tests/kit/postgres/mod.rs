@@ -204,6 +204,11 @@ impl Server {
         (primary, standby)
     }
 
+    /// Returns a URL with only the server's address and port.
+    pub fn origin(&self) -> String {
+        format!("postgres://{}:{PORT}", self.address)
+    }
+
     pub fn data(&self) -> PathBuf {
         self.machine.path(self.name)
     }

@@ -1,65 +1,64 @@
 //! Checks the invariants of the outage buffer against the machines' disks and the messages that providers received.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
-use pd_domain::decide::outage::MESSAGES_PER_HOUR;
+use pd_domain::fact::Fact;
+use pd_domain::id::{IncidentNumber, UserId};
+use pd_domain::incident::{Incident, LogEntry, LogEntryKind};
 use pd_domain::notification::id::NotificationId;
+use pd_domain::state::State;
 use pd_domain::user::Channel;
 use pd_kit::memory::journal::MemoryStoreHandle;
 use pd_pipeline::intake_journal;
-use pd_pipeline::notify::transport::{Message, MessageKind};
+use pd_pipeline::notify::transport::Message;
 use pd_sources::events_v2;
 use pd_store::journal::{Entry, JournalStore as _, ReadResult, Seq};
-use uuid::Uuid;
 
 use super::Checker;
 use super::journal_observer::ready_result;
+use crate::installation::START;
 use crate::monitoring::event_marker;
-use crate::plan::{FaultKind, Plan};
+use crate::plan::{FaultKind, OutageScenario, Plan};
 use crate::providers::id_of;
 use crate::simulation_run::machine_name;
 use crate::trace::Trace;
 
-/// Minimum pause between two messages to one contact method. The value is reduced slightly to allow for corrections
-/// to a healthy clock.
-const PAUSE_MIN: Duration = Duration::from_secs(28);
-/// Maximum pause between two messages to one contact method.
-const PAUSE_MAX: Duration = Duration::from_secs(300);
-/// The window in which a canary alert must not cause two pages to one contact method. The escalation policy's
-/// second round pages that contact method again after 105 s, so the window ends before then.
-const FIRST_ROUND: Duration = Duration::from_secs(100);
+/// How far a note's recorded time may be from when it was written, if no faults delay it.
+const NOTE_DELAY_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Clone)]
-pub(super) struct BufferChecks {
+pub(crate) struct BufferChecks {
     disks: Vec<MemoryStoreHandle>,
     bytes_max: u64,
-    /// Whether providers never fail in this run. A failing provider makes escalation skip ahead.
-    are_providers_reliable: bool,
+    pub(super) scenario: Option<OutageScenario>,
+    /// Whether nothing but an outage delays pages in this run.
+    are_pages_prompt: bool,
     /// When each buffered event was sent.
     buffered: BTreeMap<String, Duration>,
-    pages: Vec<SentPage>,
-    accepted: BTreeSet<NotificationId>,
+    /// The pages that were handed to providers, by dedup key.
+    pages: BTreeMap<String, Vec<SentPage>>,
+    /// The title that each incident number had in pages.
+    titles: BTreeMap<IncidentNumber, Arc<str>>,
+    /// The notes that were confirmed, and when they were written.
+    expected_notes: BTreeMap<String, Duration>,
+    /// The latest version of every incident that the store has had.
+    stored: BTreeMap<IncidentNumber, Arc<Incident>>,
+    /// When an event was last buffered, or a page sent.
+    pub(crate) last_activity: Duration,
 }
 
 #[derive(Clone)]
-struct SentPage {
-    id: NotificationId,
-    machine: usize,
-    process: Uuid,
-    at: Duration,
-    to: (Channel, String),
-    lines: Vec<String>,
-}
-
-impl SentPage {
-    fn lists(&self, key: &str) -> bool {
-        self.lines.iter().any(|line| line.starts_with(&format!("- {key} ")))
-    }
-
-    fn may_list(&self, key: &str) -> bool {
-        self.lists(key) || self.lines.iter().any(|line| line.starts_with("- and "))
-    }
+pub(crate) struct SentPage {
+    pub(crate) id: NotificationId,
+    pub(crate) number: IncidentNumber,
+    pub(crate) machine: usize,
+    pub(crate) at: Duration,
+    pub(crate) channel: Channel,
+    pub(crate) user: Option<UserId>,
+    /// The recipient's name.
+    pub(crate) to: String,
 }
 
 impl BufferChecks {
@@ -67,11 +66,55 @@ impl BufferChecks {
         Self {
             disks,
             bytes_max: plan.buffer_bytes,
-            are_providers_reliable: !plan.fault_kinds.contains(&FaultKind::Provider),
+            scenario: plan.outage,
+            are_pages_prompt: plan.clocks_in_bounds() && !plan.fault_kinds.contains(&FaultKind::Provider),
             buffered: BTreeMap::new(),
-            pages: Vec::new(),
-            accepted: BTreeSet::new(),
+            pages: BTreeMap::new(),
+            titles: BTreeMap::new(),
+            expected_notes: BTreeMap::new(),
+            stored: BTreeMap::new(),
+            last_activity: Duration::ZERO,
         }
+    }
+
+    pub(crate) fn pages_about(&self, key: &str) -> &[SentPage] {
+        self.pages.get(key).map_or(&[], Vec::as_slice)
+    }
+
+    pub(crate) fn expect_note(&mut self, content: &str, written_at: Duration) {
+        self.expected_notes.insert(content.to_owned(), written_at);
+    }
+
+    /// Keeps an incident that is about to leave the state.
+    pub(super) fn record_fact(&mut self, state: &State, fact: &Fact) {
+        if let Fact::IncidentArchived { number, .. } = fact {
+            self.stored.extend(state.incidents.get(number).map(|incident| (*number, Arc::clone(incident))));
+        }
+    }
+
+    /// Checks that the store has each incident under the number from its pages, and each note once.
+    pub(super) fn lost_in_merge(&mut self, state: &State) -> Vec<String> {
+        self.stored.extend(state.incidents.clone());
+        let mut violations = Vec::new();
+        for (number, title) in &self.titles {
+            if self.stored.get(number).is_none_or(|incident| incident.title != *title) {
+                violations.push(format!("#{number} was paged as `{title}`, but is not stored as that"));
+            }
+        }
+        for (text, written_at) in &self.expected_notes {
+            let is_note = |entry: &&LogEntry| matches!(&entry.what, LogEntryKind::Annotated { content, .. } if **content == **text);
+            let notes: Vec<_> =
+                self.stored.values().flat_map(|incident| &incident.timeline).filter(is_note).collect();
+            let is_intact = |note: &LogEntry| {
+                let is_late = note.at.since(START.plus(*written_at)) > NOTE_DELAY_MAX;
+                note.agent.user().is_some() && !(is_late && self.scenario == Some(OutageScenario::Scripted))
+            };
+            if !matches!(notes[..], [note] if is_intact(note)) {
+                violations
+                    .push(format!("`{text}` was confirmed at {written_at:?}, but is stored as {notes:?}"));
+            }
+        }
+        violations
     }
 
     /// Returns the entries of each buffer journal on a machine's disk.
@@ -88,6 +131,7 @@ impl BufferChecks {
     /// Checks that a buffered event is on the disk, and that no routing key uses more than half of the buffer.
     pub(super) fn check_buffered(&mut self, machine: usize, marker: &str, sent_at: Duration) -> Vec<String> {
         self.buffered.insert(marker.to_owned(), sent_at);
+        self.last_activity = self.last_activity.max(sent_at);
         let mut violations = Vec::new();
         let mut is_durable = false;
         for log in self.logs(machine) {
@@ -120,102 +164,46 @@ impl BufferChecks {
         let machines = (0..self.disks.len()).filter(|machine| !self.logs(*machine).is_empty());
         machines.map(|machine| format!("{} still has an outage buffer", machine_name(machine))).collect()
     }
-
-    fn is_recorded(&self, machine: usize, id: NotificationId) -> bool {
-        let number = id.page().n().to_string();
-        self.logs(machine)
-            .iter()
-            .flatten()
-            .any(|entry| String::from_utf8_lossy(&entry.body).contains(&number))
-    }
-
-    /// Checks a page against earlier pages from the same machine to the same contact method.
-    fn check_repeats(&self, page: &SentPage) -> Vec<String> {
-        let mut violations = Vec::new();
-        let earlier =
-            self.pages.iter().filter(|other| (other.machine, &other.to) == (page.machine, &page.to));
-        for other in earlier {
-            if other.process == page.process && page.at < other.at + PAUSE_MIN {
-                violations.push(format!(
-                    "outage pages {} and {} went to {:?} without a pause",
-                    other.id, page.id, page.to
-                ));
-            }
-            let is_repeated = |(key, sent_at): &(&String, &Duration)| {
-                key.starts_with("canary")
-                    && page.at < **sent_at + FIRST_ROUND
-                    && page.lists(key)
-                    && other.lists(key)
-            };
-            if let Some((key, _)) =
-                self.buffered.iter().find(is_repeated).filter(|_| self.are_providers_reliable)
-            {
-                violations.push(format!("{:?} was paged twice about {key}", page.to));
-            }
-        }
-        violations
-    }
 }
 
 impl Checker {
-    /// Checks an outage page or an all-clear that a process hands to a provider.
-    pub(crate) fn check_outage_send(
-        &mut self,
-        trace: &Trace,
-        (machine, process): (usize, Uuid),
-        channel: Channel,
-        message: &Message,
-    ) {
-        let id = id_of(message);
-        trace.log(machine_name(machine), id, || {
-            format!("sends {:?} to {} by {channel:?}", message.kind, message.to.name)
-        });
-        let MessageKind::OutagePage(text) = &message.kind else { return };
-        // Skip a retry of a message that the provider rejected, because the first attempt was already checked.
-        if self.buffers.pages.iter().any(|page| page.id == id) {
+    /// Records a message that a process hands to a provider.
+    pub(crate) fn record_page(&mut self, trace: &Trace, machine: usize, channel: Channel, message: &Message) {
+        if self.buffers.scenario.is_none() {
             return;
         }
-        if !self.buffers.is_recorded(machine, id) {
-            self.fail(trace, format!("outage page {id} is sent before it is recorded"));
+        let (id, at) = (id_of(message), self.now);
+        self.buffers.last_activity = at;
+        self.tally.outage_pages += u64::from(id.page().is_local());
+        for incident in
+            message.about().iter().filter(|about| about.purpose.escalates()).map(|about| &about.incident)
+        {
+            let (number, to) = (incident.number, message.to.name.to_string());
+            let key = incident.key().map(ToString::to_string).unwrap_or_default();
+            trace.log(machine_name(machine), id, || {
+                format!("pages {to} by {channel:?} about #{number} {key} ({id})")
+            });
+            let page = SentPage { id, number, machine, at, channel, user: message.to.recipient.user(), to };
+            self.buffers.pages.entry(key).or_default().push(page);
+            let earlier = self.buffers.titles.insert(number, Arc::clone(&incident.title));
+            if let Some(earlier) = earlier.filter(|earlier| *earlier != incident.title) {
+                self.fail(trace, format!("#{number} is both `{earlier}` and `{}`", incident.title));
+            }
         }
-        let to = (channel, message.to.address.clone());
-        let page = SentPage { id, machine, process, at: self.now, to, lines: text.lines.clone() };
-        if self.clocks_in_bounds {
-            let violations = self.buffers.check_repeats(&page);
-            self.fail_all(trace, violations);
-        }
-        self.buffers.pages.push(page);
     }
 
-    pub(crate) fn check_outage_accepted(&mut self, trace: &Trace, message: &Message) {
-        self.tally.outage_pages += u64::from(matches!(message.kind, MessageKind::OutagePage(_)));
-        if !self.buffers.accepted.insert(id_of(message)) {
-            self.fail(trace, format!("message {} was delivered twice", id_of(message)));
+    pub(crate) fn check_canary_paged(&mut self, trace: &Trace, key: &str) {
+        if self.buffers.are_pages_prompt && self.buffers.pages_about(key).is_empty() {
+            self.fail(trace, format!("nobody has been paged about {key}"));
         }
     }
 
-    /// Checks that a machine has sent an outage page about a canary event. The machine must have been running, and
-    /// cut off from the store, ever since it accepted the canary.
-    pub(crate) fn check_canary_paged(
-        &mut self,
-        trace: &Trace,
-        machine: usize,
-        key: &str,
-        accepted_at: Duration,
-        may_be_held_back: bool,
-    ) {
-        let pages: Vec<_> = self.buffers.pages.iter().filter(|page| page.machine == machine).collect();
-        let is_paged = pages.iter().any(|page| page.at >= accepted_at && page.may_list(key));
-        let is_recent = |page: &&SentPage| page.at + PAUSE_MAX > accepted_at && !page.may_list(key);
-        let is_excused =
-            pages.len() >= MESSAGES_PER_HOUR || (may_be_held_back && pages.iter().any(is_recent));
-        if !is_paged && !is_excused && self.clocks_in_bounds {
-            let waited = (self.now - accepted_at).as_secs();
-            self.fail(
-                trace,
-                format!("{} has sent no outage page about {key} after {waited} s", machine_name(machine)),
-            );
-        }
+    pub(crate) fn kept_incident(&self, number: IncidentNumber) -> IncidentNumber {
+        self.incidents.state().without_duplicates(&[number])[0]
+    }
+
+    pub(crate) fn has_open_alert(&self, key: &str) -> bool {
+        self.incidents.state().open_alerts.keys().any(|(_, open)| open.as_str() == key)
     }
 
     /// Reports replayed events that lost their original arrival time. The tolerance covers the server's clock error
@@ -223,7 +211,7 @@ impl Checker {
     pub(super) fn restamped_events(&self) -> Vec<String> {
         let tolerance = crate::monitoring::RESPONSE_TIMEOUT;
         let is_restamped = |(marker, sent_at): &(&String, &Duration)| {
-            let sent_at = crate::installation::START.plus(**sent_at);
+            let sent_at = START.plus(**sent_at);
             self.intakes.arrival_time(marker).is_some_and(|arrived_at| arrived_at.since(sent_at) > tolerance)
         };
         let restamped = self.buffers.buffered.iter().filter(is_restamped);

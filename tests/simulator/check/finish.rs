@@ -28,6 +28,7 @@ impl Checker {
             violations.extend(self.undrained_intakes());
             violations.extend(self.keys.undecided());
             violations.extend(self.buffers.leftovers());
+            violations.extend(self.buffers.lost_in_merge(self.incidents.state()));
             violations.extend(self.unplanned_pages());
             violations.extend(self.overdue_work());
             violations.extend(self.unreached_incidents());

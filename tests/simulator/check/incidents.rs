@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use pd_domain::event::DedupKey;
+use pd_domain::evolve::snapshot;
 use pd_domain::fact::Fact;
 use pd_domain::id::{IncidentNumber, IntegrationId, UserId};
 use pd_domain::incident::opening::Cause;
@@ -29,6 +30,27 @@ pub(super) struct IncidentChecks {
 }
 
 impl IncidentChecks {
+    /// Checks the state after an entry that may merge a database outage. Each key must again have one open incident,
+    /// and the indexes must match the incidents.
+    pub(super) fn check_merge(&mut self, state: &State, facts: &[Fact]) -> Option<String> {
+        facts.iter().find(|fact| matches!(fact, Fact::IncidentPatched(_)))?;
+        self.open.clear();
+        for incident in state.incidents.values() {
+            for alert in incident.alerts.iter().filter(|alert| alert.is_open()) {
+                if let Some(other) =
+                    self.open.insert((alert.integration, alert.dedup_key.clone()), incident.number)
+                {
+                    return Some(format!(
+                        "#{other} and #{} are both open for {}",
+                        incident.number, alert.dedup_key
+                    ));
+                }
+            }
+        }
+        (snapshot::restore(snapshot::records(state)) != *state)
+            .then(|| "a merge has left a wrong index".to_owned())
+    }
+
     /// Checks a fact against the state before the fact is applied.
     pub(super) fn check_fact(&mut self, state: &State, fact: &Fact) -> Option<String> {
         match fact {

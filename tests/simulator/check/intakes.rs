@@ -172,6 +172,11 @@ impl IntakeChecks {
                     *self.decided.entry(key).or_default() += count;
                 }
             }
+            Fact::TriggerReplayed { alert, .. } => {
+                if let Some((_, alert)) = state.alert(*alert) {
+                    *self.decided.entry((alert.integration, alert.dedup_key.clone())).or_default() += 1;
+                }
+            }
             Fact::EventsUnapplied(events) => {
                 for event in events.iter().filter(|event| event.action == EventAction::Trigger) {
                     *self.decided.entry((event.integration, event.dedup_key.clone())).or_default() += 1;

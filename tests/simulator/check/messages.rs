@@ -10,6 +10,7 @@ use pd_domain::id::IncidentNumber;
 use pd_domain::incident::{NotifyOutcome, PageId, Status};
 use pd_domain::notification::id::NotificationId;
 use pd_domain::notification::page::UserPaged;
+use pd_domain::notification::progress::PageTransfer;
 use pd_domain::notify::Fact;
 use pd_domain::notify::state::State;
 use pd_domain::state::State as IncidentsState;
@@ -29,6 +30,8 @@ pub(super) struct MessageChecks {
     claims: BTreeMap<(NotificationId, Uuid), Arc<Claim>>,
     /// Number of times that providers accepted each notification.
     accepted: BTreeMap<NotificationId, u32>,
+    /// Messages that providers accepted from a server without the database. Their results may be stored later.
+    accepted_in_outage: BTreeSet<NotificationId>,
     /// Number of times that each notification was handed to a provider.
     handed: BTreeMap<NotificationId, u32>,
     /// Notifications that were handed to a provider during the period that a restore rolled back.
@@ -67,6 +70,15 @@ impl MessageChecks {
     /// Records that the incidents stage paged a user.
     pub(super) fn record_page(&mut self, page: &UserPaged) {
         self.paged.insert(page.page, (page.number, page.at));
+    }
+
+    /// Records the pages that were taken over after a database outage.
+    pub(super) fn record_transfer(&mut self, transfer: &PageTransfer) {
+        for open in &transfer.pages {
+            if self.paged.insert(open.id, (open.page.number, open.page.at)).is_none() {
+                self.planned.insert(open.id);
+            }
+        }
     }
 
     /// Records that the incidents stage published `events` to the given number of subscribers.
@@ -117,7 +129,7 @@ impl MessageChecks {
                     return Some(format!("notification {id} ends, but was not open"));
                 }
                 let sent = matches!(outcome, NotifyOutcome::Sent { .. });
-                (sent && !self.accepted.contains_key(id))
+                (sent && !self.accepted.contains_key(id) && !self.accepted_in_outage.contains(id))
                     .then(|| format!("notification {id} is recorded as sent, but no provider accepted it"))
             }
             Fact::NotificationPostponed { ids, .. } => {
@@ -179,7 +191,10 @@ impl MessageChecks {
         channel: Channel,
         message: &Message,
     ) -> Vec<String> {
-        let Some(claim) = self.claims.get(&(id_of(message), process)) else { return Vec::new() };
+        let Some(claim) = self.claims.get(&(id_of(message), process)) else {
+            self.accepted_in_outage.insert(id_of(message));
+            return Vec::new();
+        };
         // A message that was in flight during a restore is counted but not reported as a violation, because the
         // sending process could not have known about the restore.
         let ended = self.ended.contains(&process);

@@ -27,7 +27,6 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_domain::fact::Fact;
-use pd_domain::id::IncidentNumber;
 use pd_domain::state::State;
 use pd_domain::user::Channel;
 use pd_kit::memory::journal::{MemoryStore, MemoryStoreHandle};
@@ -64,6 +63,7 @@ use super::store_faults::CHECKER;
 use super::trace::Trace;
 use crate::providers::id_of;
 
+pub(super) use self::buffers::SentPage;
 pub(super) use self::journal_observer::ready_result;
 
 /// The number of check intervals between two runs of the expensive checks. Those checks compare replicas in full
@@ -85,7 +85,7 @@ pub(super) struct Checker {
     incidents: JournalObserver<Incidents>,
     notify: JournalObserver<Notify>,
     intakes: IntakeChecks,
-    buffers: BufferChecks,
+    pub(super) buffers: BufferChecks,
     pub(super) deliveries: DeliveryChecks,
     rules: IncidentChecks,
     keys: KeyChecks,
@@ -245,6 +245,7 @@ impl Checker {
             self.intakes.record_fact(state, fact);
             self.keys.record_fact(state, fact, seq);
             self.order.record_fact(state, fact);
+            self.buffers.record_fact(state, fact);
             if self.mode == Mode::Providers {
                 self.deliveries.record_fact(state, fact, self.now);
             }
@@ -256,6 +257,7 @@ impl Checker {
                 Fact::EventsPublished { to, events, first, at } => {
                     self.messages.record_published(to.len(), events, *first, *at)
                 }
+                Fact::PagesTransferred(transfer) => self.messages.record_transfer(transfer),
                 Fact::IncidentOpened(_) => self.tally.incidents += 1,
                 Fact::AnswerDecided(_) => self.tally.replies += 1,
                 _ => {}
@@ -266,6 +268,7 @@ impl Checker {
         if !body.cursors.is_empty() {
             violations.extend(self.check_stage_work("incidents", entry.writer));
         }
+        violations.extend(self.rules.check_merge(self.incidents.state(), &body.facts));
         self.keys.record_open_alerts(self.incidents.state(), seq);
         for (marker, address) in self.intakes.take_passed_events() {
             self.keys.record_consumed(&marker, address, seq);
@@ -336,6 +339,9 @@ impl Checker {
         attempt.accepted &= self.live_restore.is_none() && attempt.started_at >= self.lost_until;
         if attempt.accepted {
             self.tally.events += 1;
+            if self.mode == Mode::Providers && attempt.buffered_on.is_some() {
+                self.deliveries.record_buffered(self.incidents.state(), &attempt);
+            }
             self.tally.buffered += u64::from(attempt.buffered_on.is_some());
             let violations = match attempt.buffered_on {
                 Some(machine) => self.buffers.check_buffered(machine, &attempt.marker, attempt.started_at),
@@ -427,23 +433,6 @@ impl Checker {
         if self.live_restore.is_none() {
             violations.extend(self.subscriptions.check_received(message));
             self.fail_all(trace, violations);
-        }
-    }
-
-    /// Checks that a command wrote the expected note, `content`, after the command was confirmed to a responder.
-    pub(super) fn check_confirmation(
-        &mut self,
-        trace: &Trace,
-        submitted_at: Duration,
-        (number, action): (IncidentNumber, &str),
-        content: Option<&str>,
-    ) {
-        if self.live_restore.is_none()
-            && submitted_at >= self.lost_until
-            && let Some(content) = content
-            && !self.rules.notes.contains_key(content)
-        {
-            self.fail(trace, format!("{action} #{number} was confirmed, but `{content}` is missing"));
         }
     }
 

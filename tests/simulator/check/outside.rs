@@ -8,6 +8,7 @@ use std::time::Duration;
 use pd_api::sha256_hex;
 use pd_base::time::Timestamp;
 use pd_domain::fact::Fact;
+use pd_domain::id::IncidentNumber;
 use pd_domain::notification::forward::queue::QueuedEvent;
 use pd_store::journal::JournalName;
 
@@ -59,6 +60,26 @@ impl Checker {
             && !self.replies.is_decided(&stored_id(id))
         {
             self.fail(trace, format!("answer {id} was confirmed, but is not decided"));
+        }
+    }
+
+    /// Checks that a command wrote the expected note, `content`, after the command was confirmed to a responder.
+    pub(crate) fn check_confirmation(
+        &mut self,
+        trace: &Trace,
+        submitted_at: Duration,
+        (number, action): (IncidentNumber, &str),
+        content: Option<&str>,
+    ) {
+        if self.live_restore.is_none()
+            && submitted_at >= self.lost_until
+            && let Some(content) = content
+            && !self.rules.notes.contains_key(content)
+        {
+            if self.buffers.scenario.is_some() {
+                return self.buffers.expect_note(content, submitted_at);
+            }
+            self.fail(trace, format!("{action} #{number} was confirmed, but `{content}` is missing"));
         }
     }
 

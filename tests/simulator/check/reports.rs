@@ -66,6 +66,11 @@ impl ReportChecks {
             Fact::MessageUndelivered { receipt, .. } => {
                 self.reported.insert(Arc::clone(receipt));
             }
+            // What happened to these pages during a database outage is not in the journals.
+            Fact::PagesTransferred(transfer) => {
+                let pages = self.levels.remove(&transfer.number).map(|level| level.pages);
+                pages.iter().flatten().for_each(|id| _ = self.pages.remove(id));
+            }
             Fact::IncidentAcknowledged { number, .. }
             | Fact::IncidentResolved { number, .. }
             | Fact::NobodyReached { number, .. } => {

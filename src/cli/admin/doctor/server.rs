@@ -220,8 +220,8 @@ fn status_findings(status: &Status) -> Vec<Finding> {
     if process.health.ready {
         findings.push(Finding::ok("ready", format!("{} can send pages", process.node)));
     }
-    let advice = if process.buffer.as_ref().is_some_and(|buffer| buffer.events > 0) {
-        "fix this problem; until then, the server sends only outage pages"
+    let advice = if process.buffer.as_ref().is_some_and(|buffer| buffer.banner(&process.node).is_some()) {
+        "fix this problem; until then, paging relies on the outage buffer"
     } else {
         "fix this problem so that the server can send pages"
     };

@@ -22,7 +22,10 @@ pub(super) fn describe(process: &Process, times: &TimeFormat) -> String {
     let percent = buffer.bytes * 100 / buffer.bytes_max.max(1);
     let size = buffer.bytes_max >> 20;
     let pages = buffer.outage_pages;
-    text += &format!("outage buffer: {since}{percent}% of {size} MiB used, outage pages sent: {pages}\n");
+    let events = buffer.events;
+    text += &format!(
+        "outage buffer: events: {events}, {since}{percent}% of {size} MiB used, outage pages sent: {pages}\n"
+    );
     if let Some(rejections) = rejections(buffer) {
         text += &format!("{}\n", Tone::Bad.paint(&rejections));
     }
@@ -35,17 +38,14 @@ pub fn rejections(buffer: &Buffer) -> Option<String> {
         .then(|| format!("requests rejected because a routing key used up its share of the buffer: {count}"))
 }
 
-/// Prints the outage banner and the buffered alerts to standard error. These alerts are not incidents yet, so they
-/// do not appear in incident lists.
-pub(crate) async fn warn_of_buffered_alerts(session: &mut Session, client: &Client) {
+/// Prints the outage banner to standard error.
+pub(crate) async fn warn_of_outage(session: &mut Session, client: &Client) {
     let Ok(status) = client.one(&endpoints::GET_STATUS.call()).await else { return };
     let process = &status.process;
     let Some(banner) = process.buffer.as_ref().and_then(|buffer| buffer.banner(&process.node)) else {
         return;
     };
-    let times = session.out.time_format(session.now());
-    let lines = [vec![escape(&banner)], alert_lines(process, &times)].concat();
-    session.out.warn(&lines.join("\n"));
+    session.out.warn(&escape(&banner));
     session.forget_stale();
 }
 

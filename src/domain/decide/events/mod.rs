@@ -69,8 +69,11 @@ fn route(
     let update = options.and_then(|options| options.update.as_ref());
     let position = source_order::record_position(draft, integration, event);
     if position == Position::Outdated {
+        if let Some(alert) = replay::skip_if_handled(draft, integration, &event.dedup_key, event) {
+            return Ok(alert);
+        }
         if let Some(alert) = draft.state.open_alert(integration, &event.dedup_key) {
-            replay::page_if_fired_again(draft, integration, alert, event);
+            replay::page_if_fired_again(draft, alert, event);
         }
         draft.leave_unapplied(integration, event, Reason::Outdated);
         return Err("The alert source has already reported a newer state".into());
@@ -80,6 +83,11 @@ fn route(
         draft.leave_unapplied(integration, event, Reason::Dropped(rule.clone()));
         rules::count_dropped(draft, rule, event);
         return Err("Dropped by an event rule".into());
+    }
+    if update.is_none()
+        && let Some(alert) = replay::skip_if_handled(draft, integration, &evaluated.dedup_key, event)
+    {
+        return Ok(alert);
     }
     evaluated.priority = evaluated.priority.or(options.and_then(|options| options.priority));
     let alert = match options.and_then(|options| options.alert) {
@@ -165,7 +173,7 @@ fn apply(
         (EventAction::Resolve, Some(at @ AlertPosition { number, index })) => {
             draft.flush_repeats(number);
             if position == Position::Unknown && source_order::is_stale_resolve(draft, at, event) {
-                replay::page_if_fired_again(draft, integration, at, event);
+                replay::page_if_fired_again(draft, at, event);
                 return draft.leave_unapplied(integration, event, Reason::Outdated);
             }
             note_assumptions(draft, number, integration, event);
@@ -304,6 +312,7 @@ fn trigger(
         address: event.address,
     };
     let mut opened = new_incident(draft, service, urgency, cause);
+    opened.at = draft.event_time(event.accepted_at);
     let responders = std::mem::take(&mut evaluated.responders);
     opened.policy = responders.policies.first().copied().unwrap_or(opened.policy);
     if evaluated.paging == PagingDecision::Suppress {
@@ -436,7 +445,8 @@ pub(super) fn resolve_alert(
     by: Agent,
     event: Option<fact::Close>,
 ) {
-    draft.emit(Fact::AlertResolved { number, alert, by, at: draft.now, event });
+    let at = event.map_or(draft.now, |close| draft.event_time(close.accepted_at));
+    draft.emit(Fact::AlertResolved { number, alert, by, at, event });
     let has_open_alert = |incident: &Arc<Incident>| incident.alerts.iter().any(|alert| alert.is_open());
     if draft.open_incident(number).is_some_and(|incident| !has_open_alert(incident)) {
         resolve(draft, number, by, ResolveReason::AlertsResolved);

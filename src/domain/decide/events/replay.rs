@@ -2,25 +2,85 @@
 
 use std::time::Duration;
 
+use pd_base::mutants::{self, Mutant};
+
 use crate::access::actor::Agent;
 use crate::decide::draft::Draft;
 use crate::decide::incidents::acknowledgement;
 use crate::decide::paging::escalation;
 use crate::event::source_order::CLOCK_SKEW_MAX;
-use crate::event::{Event, EventAction};
+use crate::event::unapplied::Reason;
+use crate::event::{DedupKey, Event, EventAction};
+use crate::fact::Fact;
 use crate::id::{AlertPosition, IntegrationId};
-use crate::incident::{EscalateReason, Incident, Status, UnacknowledgeReason};
+use crate::incident::{EscalateReason, Incident, LogEntryKind, Status, UnacknowledgeReason};
+use crate::system::outage::HandledTriggers;
 
-/// How long an alert must have been buffered before its outage page is assumed to have been sent. The value is
-/// based on the default settings.
-const OUTAGE_PAGE_SENT_AFTER: Duration = Duration::from_secs(15);
+/// An alert that was buffered for longer than this may well have been resolved since.
+const OLD_AFTER: Duration = Duration::from_secs(15);
 const WAIT_FOR_RESOLVE: Duration = Duration::from_secs(10);
+
+/// Checks whether an event has already taken effect during a database outage. If so, records that it has arrived,
+/// and returns its alert.
+pub(super) fn skip_if_handled(
+    draft: &mut Draft,
+    integration: IntegrationId,
+    key: &DedupKey,
+    event: &Event,
+) -> Option<AlertPosition> {
+    if draft.state.outages.triggers.is_empty() && !draft.state.is_replayed(event.address)
+        || mutants::is(Mutant::ReplayIgnoresMerge)
+    {
+        return None;
+    }
+    if event.action != EventAction::Trigger {
+        let alert =
+            draft.state.open_alert(integration, key).filter(|alert| is_in_timeline(draft, *alert, event))?;
+        draft.leave_unapplied(integration, event, Reason::Outdated);
+        return Some(alert);
+    }
+    let at = event.accepted_at;
+    let includes_event = |handled: &&HandledTriggers| {
+        // Triggers from two servers may have been processed slightly out of order.
+        let slack = if handled.pending > 0 { CLOCK_SKEW_MAX } else { Duration::ZERO };
+        (handled.first_at.minus(slack)..=handled.latest_at).contains(&at)
+    };
+    let candidates = draft.state.outages.triggers_of(integration, key).filter(includes_event);
+    let fit = |handled: &&HandledTriggers| {
+        (at == handled.first_at || at == handled.latest_at, handled.pending > 0, at > handled.first_at)
+    };
+    let alert = candidates.max_by_key(fit)?.alert;
+    if draft.state.alert(alert).is_some() {
+        draft.flush_repeats(alert.number);
+        draft.emit(Fact::TriggerReplayed { alert, address: event.address, accepted_at: at });
+    } else {
+        draft.leave_unapplied(integration, event, Reason::Outdated);
+    }
+    Some(alert)
+}
+
+/// Whether a replayed acknowledge or resolve event has had its effect, which something later may have ended.
+fn is_in_timeline(draft: &Draft, position: AlertPosition, event: &Event) -> bool {
+    let Some((incident, alert)) = draft.state.alert(position) else { return false };
+    let has_effect = incident.timeline.iter().any(|entry| {
+        if event.action == EventAction::Resolve {
+            entry.what == LogEntryKind::AlertResolved { alert: position.index }
+                && entry.at == event.accepted_at
+        } else {
+            let is_by_source = entry.agent == Agent::Integration(alert.integration);
+            entry.what == LogEntryKind::Acknowledged
+                && is_by_source
+                && entry.at.plus(CLOCK_SKEW_MAX) >= event.accepted_at
+        }
+    });
+    has_effect && draft.state.is_replayed(event.address)
+}
 
 /// Returns how long to delay the first page for a replayed alert, in case its resolve event arrives in one of the
 /// next batches.
 pub(crate) fn page_delay(draft: &Draft, incident: &Incident) -> Duration {
     let is_old_replay = incident.alerts.first().is_some_and(|alert| {
-        draft.state.is_replayed(alert.first) && draft.now.since(alert.created_at) > OUTAGE_PAGE_SENT_AFTER
+        draft.state.is_replayed(alert.first) && draft.now.since(alert.created_at) > OLD_AFTER
     });
     if is_old_replay && incident.created_at == draft.now { WAIT_FOR_RESOLVE } else { Duration::ZERO }
 }
@@ -30,12 +90,7 @@ pub(crate) fn page_delay(draft: &Draft, incident: &Incident) -> Duration {
 /// The resolve itself is ignored, because a later trigger was read first. Had the two events been read in order,
 /// they would have closed the incident and opened a new one. An incident that has stopped paging must therefore
 /// page again.
-pub(super) fn page_if_fired_again(
-    draft: &mut Draft,
-    integration: IntegrationId,
-    position: AlertPosition,
-    resolve: &Event,
-) {
+pub(super) fn page_if_fired_again(draft: &mut Draft, position: AlertPosition, resolve: &Event) {
     if resolve.action != EventAction::Resolve || !draft.state.is_replayed(resolve.address) {
         return;
     }
@@ -43,11 +98,16 @@ pub(super) fn page_if_fired_again(
     let Some((incident, alert)) = draft.state.alert(position) else { return };
     let would_have_closed = resolve.accepted_at >= alert.created_at
         && incident.alerts.iter().filter(|alert| alert.is_open()).count() == 1;
-    if !would_have_closed {
-        return;
+    if would_have_closed {
+        page_again(draft, position);
     }
+}
+
+/// Pages for an alert that was resolved and has fired again, unless its incident is still paging.
+pub(crate) fn page_again(draft: &mut Draft, position: AlertPosition) {
+    let Some((incident, alert)) = draft.state.alert(position) else { return };
     let number = incident.number;
-    let by = Agent::Integration(integration);
+    let by = Agent::Integration(alert.integration);
     if incident.status == Status::Acknowledged {
         // A user who acknowledged after the latest trigger already knows that the alert is firing.
         if incident.status_changed_at <= alert.latest_at.plus(CLOCK_SKEW_MAX) {

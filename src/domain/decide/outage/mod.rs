@@ -1,10 +1,17 @@
-//! Outage pages: decides who a server notifies about the events in its local buffer while the database is down.
+//! Rules for database outages. A server runs both stages on a [`LocalState`], and describes what it did as
+//! [`Change`]s. [`merge`] applies such a change to another state: a peer's during the outage, and the database's
+//! afterward. See `docs/design/buffer.md`.
 //!
-//! `dry_run` runs the rules on the buffered events, and [`Pager`] bundles and caps the resulting pages. The design is in
-//! `docs/design/buffer.md`.
+//! Suggested reading order: `local`, `change`, `merge`, `reconcile` with `timelines`, and `duplicates`.
 
-pub(crate) mod dry_run;
-pub(crate) mod pager;
+mod change;
+mod duplicates;
+mod local;
+mod merge;
+pub(super) mod numbers;
+mod reconcile;
+mod timelines;
 
-pub use self::dry_run::{ALERTS_PER_SERVICE_MAX, AlertStatus, AlertSummary};
-pub use self::pager::{Bundle, MESSAGES_PER_HOUR, Pager, all_clear_contact};
+pub use self::change::{Change, ChangeKey, IncidentCopy};
+pub use self::local::{LocalState, Step, check_operation};
+pub use self::merge::merge;

@@ -100,6 +100,7 @@ pub(crate) fn decide(draft: &mut Draft, fact: &notify::Fact) {
         }
         notify::Fact::PageSettled { .. } => {}
         notify::Fact::PagePlanned(_)
+        | notify::Fact::PagesTransferred(_)
         | notify::Fact::PageCheckPlanned { .. }
         | notify::Fact::WindowsEnded { .. }
         | notify::Fact::MessageDiscounted { .. }
@@ -116,7 +117,7 @@ pub(crate) fn decide(draft: &mut Draft, fact: &notify::Fact) {
 
 /// Records whether a page reached its user. For a page from an earlier level, only success is recorded. A page that
 /// was settled as reached is settled again if the provider later reports that the message was not delivered.
-fn settle_page(draft: &mut Draft, number: IncidentNumber, page: PageId, reached: bool) {
+pub(crate) fn settle_page(draft: &mut Draft, number: IncidentNumber, page: PageId, reached: bool) {
     let Some(incident) = draft.open_incident(number) else { return };
     let pages = &incident.escalation.pages;
     let page_state = pages.iter().find(|level_page| level_page.id == page).map(|level_page| level_page.state);

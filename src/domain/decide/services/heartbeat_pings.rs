@@ -45,7 +45,11 @@ pub(crate) fn ping(draft: &mut Draft, ping: &Ping) {
     // exception is when the clock has been set back since the recorded ping.
     let is_later =
         |last_at| last_at > ping.at && !crate::decide::system::clock::is_from_wrong_clock(last_at, draft.now);
-    if heartbeat.beat.last.as_ref().is_some_and(|last| is_later(last.at)) {
+    // A replayed ping may also be the recorded one, if it took effect during a database outage.
+    let is_recorded = |last: &LastPing| {
+        (last.at, last.kind) == (ping.at, ping.kind) && draft.state.is_replayed(ping.address)
+    };
+    if heartbeat.beat.last.as_ref().is_some_and(|last| is_later(last.at) || is_recorded(last)) {
         return;
     }
     // After a delayed ping, the next deadline may already have passed. Move that deadline to now, so that the late

@@ -20,6 +20,7 @@ impl Draft {
     pub(super) fn incident_fact(&mut self, fact: &IncidentsFact) {
         match fact {
             IncidentsFact::UserPaged(paged) => self.plan(paged),
+            IncidentsFact::PagesTransferred(transfer) => self.emit(Fact::PagesTransferred(transfer.clone())),
             IncidentsFact::EventsPublished { to, events, first, at: _ } => {
                 self.plan_events(to, events, *first)
             }

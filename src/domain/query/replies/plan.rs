@@ -163,6 +163,17 @@ impl<'a> Context<'a> {
         };
         let words = words.ok_or(ReplyRejection::NotUnderstood)?;
         let ReplyTarget { user, incidents } = self.resolve_target(&words)?;
+        let incidents = self.state.without_duplicates(&incidents);
+        // A missing incident has normally been resolved and archived, but another server may be paging about it.
+        let outages = &self.state.outages;
+        let is_unknown = |number| {
+            !self.state.incidents.contains_key(number) && (outages.is_local() || outages.is_reserved(*number))
+        };
+        if !incidents.is_empty() && incidents.iter().all(is_unknown) {
+            return Err(ReplyRejection::Rejected(
+                "this server cannot find the incident during the database outage; try again".into(),
+            ));
+        }
         let existing = incidents.iter().filter_map(|number| self.state.incidents.get(number));
         let (allowed, forbidden): (Vec<&Incident>, Vec<_>) =
             existing.map(|incident| &**incident).partition(|incident| self.has_permission(user, incident));
@@ -339,7 +350,7 @@ impl<'a> Context<'a> {
             // that the outage page has been handled.
             let is_misleading = |latest: &Sent<'_>| {
                 latest.message.asks().iter().any(|number| self.is_open(*number))
-                    && self.could_mean_outage_page(latest.message)
+                    && self.could_mean_outage_page(latest.message, true)
             };
             if sent.iter().find(|sent| sent.message.accepts_replies()).is_some_and(is_misleading) {
                 return Err(self.ambiguous(&sent));
@@ -353,7 +364,10 @@ impl<'a> Context<'a> {
             Choice::Snooze(_) | Choice::Escalate => skips_later_page(&sent, at),
             _ => false,
         };
-        if is_unclear || self.could_mean_outage_page(sent[at].message) {
+        // When the database is down, a stopped server must not keep everyone from acknowledging. The confirmation
+        // names the incident.
+        let is_outage_ack = *choice == Choice::Acknowledge && self.state.outages.is_local();
+        if is_unclear || self.could_mean_outage_page(sent[at].message, !is_outage_ack) {
             return Err(self.ambiguous(&sent));
         }
         Ok(sent[at].target())
@@ -399,15 +413,16 @@ impl<'a> Context<'a> {
         })
     }
 
-    /// Whether the author may have received an outage page after this message. The state has no record of outage
-    /// pages as messages. They are sent while the database is down, before their alerts have incident numbers.
-    fn could_mean_outage_page(&self, message: &SentMessage) -> bool {
+    /// Whether the author may have received a later page of which the state has no record. Such a page was sent
+    /// during a database outage, either before format 8 or by a server that is still unreachable.
+    fn could_mean_outage_page(&self, message: &SentMessage, counts_unreachable: bool) -> bool {
         let has_paged_since = |disruption: &Disruption| {
-            matches!(disruption.kind, DisruptionKind::Buffered { outage_pages: 1.., .. })
+            matches!(disruption.kind, DisruptionKind::Buffered { outage_pages: 1.., is_merged: false, .. })
                 && disruption.span.start <= self.reply.written_at
                 && disruption.span.end >= message.at
         };
-        self.reply.during_outage || self.state.ledger.disruptions.iter().any(has_paged_since)
+        (self.reply.during_outage && counts_unreachable)
+            || self.state.ledger.disruptions.iter().any(has_paged_since)
     }
 
     fn ambiguous(&self, sent: &[Sent<'_>]) -> ReplyRejection {

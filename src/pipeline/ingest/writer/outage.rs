@@ -11,18 +11,18 @@ use pd_store::journal::Seq;
 use uuid::Uuid;
 
 use super::{Input, OnFailure, Task, Written, reject};
-use crate::buffer::{Buffer, Incoming, Slot};
+use crate::buffer::{APPEND_TIMEOUT, Buffer, Incoming, Slot};
 use crate::ingest::{Deps, IngestError, registration};
-
-/// How long an append may take before the store is considered down. This is longer than a slow store takes to
-/// respond, but shorter than most clients' timeouts.
-const APPEND_TIMEOUT: Duration = Duration::from_secs(4);
 
 const RECONNECT_BACKOFF: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(2));
 
 impl Task {
     pub(super) async fn write_or_buffer(&mut self, mut waiting: Vec<Input>, buffer: &Buffer) {
-        let known_problem = self.deps.closed.borrow().clone();
+        // Even if the intake's store works, the stages would not see these events until the outage is over.
+        if buffer.mode().is_cut_off() {
+            return self.buffer(waiting, None, buffer).await;
+        }
+        let known_problem = self.deps.store_problem();
         let (reason, unconfirmed) =
             match known_problem {
                 Some(reason) => (reason, None),
@@ -68,6 +68,7 @@ impl Task {
     /// Writes inputs to the outage buffer. `unconfirmed` is the slot in the shared store that may already contain
     /// these inputs.
     async fn buffer(&self, waiting: Vec<Input>, unconfirmed: Option<Slot>, buffer: &Buffer) {
+        buffer.buffer_unprocessed(|journal| self.deps.latest.consumed(journal)).await;
         let rejection = |error: IngestError| if unconfirmed.is_some() { IngestError::Unknown } else { error };
         let (mut waiting, mut others): (Vec<_>, Vec<_>) =
             waiting.into_iter().partition(|input| input.may_buffer);
@@ -109,7 +110,7 @@ async fn reconnect(deps: Deps) -> Uuid {
     let mut backoff = RECONNECT_BACKOFF;
     loop {
         deps.clock.sleep(backoff.next_pause(&*deps.ids)).await;
-        if deps.closed.borrow().is_none()
+        if deps.store_problem().is_none()
             && let Ok(intake) = registration::register(&deps).await
         {
             return intake;

@@ -236,7 +236,7 @@ impl Scenario {
                 let disruption = Disruption {
                     span,
                     node: "a".into(),
-                    kind: DisruptionKind::Buffered { events: 1, outage_pages },
+                    kind: DisruptionKind::Buffered { events: 1, outage_pages, is_merged: false },
                 };
                 let activity = Activity { at: now, disruptions: vec![disruption], ..Activity::default() };
                 self.world.accepts(None, Operation::RecordActivity(Box::new(activity)));

@@ -1,7 +1,6 @@
 //! Tests of the rules for paging and escalation.
 
 mod delivery_failures;
-mod outage_pages;
 pub(crate) mod page_outcome;
 mod policy_edits;
 mod team_targets;

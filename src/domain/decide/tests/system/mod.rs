@@ -5,4 +5,5 @@ mod clock;
 mod configuration;
 mod indices;
 mod last_resort_and_keys;
+mod outages;
 pub(crate) mod properties;

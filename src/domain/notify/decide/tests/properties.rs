@@ -202,6 +202,7 @@ impl Model {
         room: &mut BTreeMap<(Uuid, Channel), usize>,
     ) {
         match fact {
+            Fact::PagesTransferred(_) => unreachable!("these tests have no database outage"),
             Fact::PagePlanned(paged) => {
                 self.ranks.insert(paged.page, Rank::of(paged.purpose, paged.urgency));
                 for (n, step) in (0..).zip(&paged.steps) {

@@ -1,11 +1,16 @@
 //! The outage buffer on a real database: what clients, responders and operators see before, during and after an outage.
 
-use pd_kit::mocks::{smtp, twilio};
+mod providers;
+mod responders;
+mod several_servers;
+
+use pd_kit::database_outage::wait_for_recovery;
+use pd_kit::mocks::proxy::Front;
+use pd_kit::mocks::smtp;
 use pd_kit::office::assert_contains_all;
 use pd_kit::postgres::{Server, shared};
 use pd_kit::rig::browser::Browser;
-use pd_kit::rig::paging::{ANN, user};
-use pd_kit::rig::screen::Screen;
+use pd_kit::rig::paging::entries;
 use pd_kit::rig::{Rig, event};
 
 use super::outages::join;
@@ -76,6 +81,39 @@ impl Setup {
         assert_eq!((response.status, response.header("pd-buffered")), (202, "true"), "{response}");
     }
 
+    /// Triggers an alert during an outage, and returns its incident's number.
+    #[track_caller]
+    fn open_buffered(&self, key: &str) -> u64 {
+        self.assert_buffered("trigger", key);
+        self.wait_for_incident(key)
+    }
+
+    fn wait_for_incident(&self, key: &str) -> u64 {
+        let mut number = None;
+        self.rig.wait_until(&format!("{key} has an incident"), TIMEOUT, || {
+            let listed = self.rig.get(&format!("/incidents?incident_key={key}")).json();
+            number = listed["incidents"][0]["incident_number"].as_u64();
+            number.is_some()
+        });
+        number.unwrap()
+    }
+
+    /// Pages Dana for a new service and waits for the email, which gives a wrongly repeated page time to arrive.
+    fn wait_for_later_page(&self) {
+        self.run(
+            "pd service create later --policy ops; pd integration add later events
+            pd trigger 'a later alert' --service later",
+        );
+        self.wait_for_email("a later alert");
+    }
+
+    fn sign_in(&self, name: &str) -> Browser {
+        let mut browser = Browser::default();
+        let page = browser.open(self.run(&format!("pd user login {name} --jq .url")).trim());
+        browser.press(&page, "Sign in", &[]).shows(200, &[]);
+        browser
+    }
+
     /// Waits until the buffer's copy of the configuration contains `text`, and asserts that the copy has no email
     /// address in plain text. The server writes the copy shortly after each configuration change.
     fn wait_until_saved(&self, text: &str) {
@@ -97,103 +135,71 @@ const BUFFER: &str = "[buffer]\nenabled = true\npage_after = '1s'\n";
 fn restart_during_database_outage_loses_no_events_and_repeats_no_pages() {
     let database = Server::start();
     let mut setup = Setup::new(database.new_url(), BUFFER);
-    let heartbeat = setup.run("pd heartbeat create last-change --service default --period 1h --jq .key");
-    let mut browser = Browser::default();
-    let page = browser.open(setup.run("pd user login dana --jq .url").trim());
-    let app = browser.press(&page, "Sign in", &[]).url.to_string();
-    assert_contains_all(&setup.run("pd status"), &["outage buffer: empty"]);
+    // Send this first. If it were still unprocessed at the crash, it would be buffered and counted.
     assert_eq!(
         setup.rig.post_event(&event(&setup.rig.context().routing_key, "resolve", "x")).header("pd-buffered"),
         ""
     );
+    setup.run("pd service create shop --policy ops; pd integration add shop events");
+    let heartbeat = setup.run("pd heartbeat create last-change --service default --period 1h --jq .key");
+    let mut browser = setup.sign_in("dana");
+    assert_contains_all(&setup.run("pd status"), &["outage buffer: empty"]);
     setup.wait_until_saved("last-change");
 
     database.crash();
-    setup.assert_buffered("trigger", "db1");
-    let page = setup.wait_for_email("pd cannot reach its database, so you cannot acknowledge yet");
-    assert_contains_all(&page.subject(), &["disk of db1"]);
-    assert_contains_all(&page.text(), &["Asia/Tokyo", "The server one has saved"]);
+    let number = setup.open_buffered("db1");
+    assert_contains_all(&setup.wait_for_email("disk of db1").subject(), &[&format!("#{number}")]);
+    setup
+        .rig
+        .wait_until("the page is recorded", TIMEOUT, || !entries(&setup.rig, number, "notify").is_empty());
     let ping = setup.rig.request("POST", &format!("/heartbeat/{}", heartbeat.trim()), None).unwrap();
     assert_eq!((ping.status, ping.header("pd-buffered")), (200, "true"));
     assert_contains_all(
         &setup.run("pd trigger 'disk of db1 is full' --dedup-key db1"),
         &["buffered the event"],
     );
-    assert_contains_all(
-        &setup.wait_for_output("pd list", "has buffered 3 events"),
-        &["disk of db1", "(default, paging)"],
-    );
-    browser
-        .open(&app)
-        .shows(200, &["one cannot reach the database and has buffered 3 events", "disk of db1"]);
-    Screen::run_pd(&setup.rig, 120, 30, &["tui"], &[]).wait_for_text("disk of db1");
+    let banner = "The database is unavailable: one is paging without it";
+    assert_contains_all(&setup.wait_for_output("pd list", banner), &["disk of db1"]);
+    browser.open(&format!("{}/app/", setup.rig.url())).shows(200, &[banner, "disk of db1"]);
+    assert!(!is_saved_in_plain_text(&setup.rig, "dana@example.org"));
     assert_eq!([setup.rig.get("/health").status, setup.rig.get("/health?check=intake").status], [503, 200]);
 
     setup.rig.restart_without_database();
     setup.assert_buffered("trigger", "db1");
-    let by_service = "pd trigger 'disk of db2 is full' --dedup-key db2 --service default --no-spool";
+    let by_service = "pd trigger 'disk of db2 is full' --dedup-key db2 --service shop --no-spool";
     assert_contains_all(&setup.run(by_service), &["buffered the event"]);
     assert_contains_all(
         &setup.wait_for_output("pd status", "disk of db2"),
-        &["has buffered 5 events", "disk of db1"],
+        &["outage buffer: events: 5", "disk of db1"],
     );
     assert_contains_all(&setup.try_run("pd list --retry 0s"), &["disk of db2"]);
     assert!(!setup.wait_for_email("disk of db2").text().contains("disk of db1"));
 
     database.up();
-    setup.wait_for_email("All clear");
-    setup.wait_for_email("[#");
+    wait_for_recovery(&setup.rig);
     assert_eq!(triggered(&setup.rig).lines().count(), 2, "{}", triggered(&setup.rig));
-    assert_contains_all(
-        &setup.run("pd show 1"),
-        &["Outage page sent to Dana by email at", "Triggered 2 more times"],
-    );
-    assert_contains_all(&setup.run("pd explain 1"), &["paged during a database outage: email sent\n"]);
-    assert_contains_all(
-        &setup.run("pd report slo"),
-        &["one buffered 5 events and sent 2 outage pages", "was an outage page"],
-    );
+    assert_contains_all(&setup.run(&format!("pd show {number}")), &["disk of db1", "Triggered 2 more times"]);
+    assert_eq!(entries(&setup.rig, number, "notify").len(), 1);
     assert_contains_all(&setup.run("pd heartbeat show last-change --jq .status"), &["up"]);
     setup.wait_for_output("pd status", "outage buffer: empty");
-    assert_eq!([setup.emails("cannot acknowledge yet").len(), setup.emails("All clear").len()], [2, 1]);
-}
-
-#[test]
-fn unnumbered_sms_reply_to_outage_page_does_not_affect_earlier_incident() {
-    let database = Server::start();
-    let twilio = twilio::Server::start();
-    let token = tempfile::NamedTempFile::new().unwrap();
-    std::fs::write(token.path(), twilio::TOKEN).unwrap();
-    let provider = twilio.config(&token.path().display().to_string());
-    let setup = Setup::new(database.new_url(), &format!("{BUFFER}{provider}"));
-    user(&setup.rig, "ann", &[("sms", ANN, 0)]);
-    setup.run(
-        "pd policy create texts ann@example.com; pd service set default --policy texts; pd trigger earlier",
+    setup.wait_for_later_page();
+    assert_eq!(
+        ["disk of db1", "disk of db2", "All clear"].map(|subject| setup.emails(subject).len()),
+        [1, 1, 0]
     );
-    twilio.wait_for(ANN, 1, TIMEOUT);
-    setup.run("pd heartbeat create last-change --service default --period 1h");
-    setup.wait_until_saved("last-change");
-    let count_texts =
-        |part: &str| twilio.sent_to(ANN).iter().filter(|sent| sent.get("Body").contains(part)).count();
-
-    database.crash();
-    setup.assert_buffered("trigger", "db1");
-    setup.rig.wait_until("the outage page is sent", TIMEOUT, || count_texts("disk of db1") > 0);
-    twilio.receive(ANN, "ack");
-    twilio.receive(ANN, "fixed");
-
-    database.up();
-    setup.rig.wait_until("both replies are asked to name an incident", TIMEOUT, || {
-        count_texts("Which incident?") >= 2
-    });
-    assert_eq!(count_texts("ack #N, resolve #N"), 2, "the prompt should not suggest a specific incident");
-    assert_contains_all(&setup.run("pd show 1 --jq .status"), &["triggered"]);
+    assert_contains_all(
+        &setup.wait_for_output("pd report slo", "one buffered"),
+        &["one buffered 5 events and sent 2 outage pages"],
+    );
 }
 
 #[test]
 fn acknowledged_alert_pages_again_if_retriggered_on_peer_during_outage() {
     let database = Server::start();
-    let mut setup = Setup::new(database.new_url(), BUFFER);
+    // The second server cannot call the first, so it does not learn of the resolve.
+    let unreachable = Front::start();
+    let mut setup =
+        Setup::new(database.new_url(), &format!("{BUFFER}peer_url = 'http://{}'", unreachable.address()));
     let mut second = Rig::prepare(&format!(
         "node = 'two'\n{}{}\n{BUFFER}",
         configuration(&setup.url),
@@ -206,14 +212,12 @@ fn acknowledged_alert_pages_again_if_retriggered_on_peer_during_outage() {
 
     database.crash();
     setup.assert_buffered("resolve", "db1");
-    assert_eq!(second.trigger("db1").header("pd-buffered"), "true");
-    // Kill the first server, which buffered the resolve. The trigger is then replayed first, even though it was
-    // sent later.
+    // Kill the first server, which buffered the resolve. The trigger is then stored first, even though it was sent
+    // later.
     setup.rig.kill9();
+    assert_eq!(second.trigger("db1").header("pd-buffered"), "true");
     database.up();
-    second.wait_until("the outage buffer is replayed", TIMEOUT, || {
-        second.output().contains("replayed the outage buffer")
-    });
+    wait_for_recovery(&second);
     assert_eq!(triggered(&second), "");
 
     setup.rig.up();
@@ -243,7 +247,7 @@ fn flood_leaves_buffer_space_for_other_routing_keys() {
     database.crash();
     database.up();
     setup.wait_for_output("pd status", "outage buffer: empty");
-    setup.wait_for_output("pd show 2", "Triggered 4 more times");
+    setup.wait_for_output("pd show flood", "Triggered 4 more times");
     assert_contains_all(&triggered(&setup.rig), &["disk of flood", "disk of quiet"]);
 }
 
@@ -277,6 +281,8 @@ fn database_drill_uses_buffer_without_paging_real_users() {
     setup.configure(BUFFER);
     setup.rig.restart();
     setup.rig.wait_until("the server is ready", TIMEOUT, || setup.rig.get("/health").status == 200);
-    assert_contains_all(&setup.run("pd drill run database --for 20s"), &["passed", "outage pages sent: 1"]);
+    let report = setup.run("pd drill run database --for 20s");
+    assert_contains_all(&report, &["passed", "outage pages sent: "]);
+    assert!(!report.contains("outage pages sent: 0"), "{report}");
     assert_eq!(setup.emails("database").len(), 0);
 }

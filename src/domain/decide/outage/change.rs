@@ -1,0 +1,102 @@
+//! What a server has done during an outage. Changes are saved on its disk and sent to its peers, so the meaning of
+//! a variant or field must never change.
+
+use std::sync::Arc;
+
+use pd_base::time::Timestamp;
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use crate::command::CommandResult;
+use crate::fact::Fact;
+use crate::id::{ContactMethodId, HeartbeatId, IncidentNumber, UserId};
+use crate::incident::Incident;
+use crate::notification::id::NotificationId;
+use crate::notification::progress::OpenPage;
+use crate::notification::reply::conversation::{DecidedReply, SentMessage};
+use crate::service::heartbeat::HeartbeatState;
+use crate::state::{CommandRecord, State};
+use crate::user::consent::ConsentChange;
+
+/// The latest version of something. Merging a change twice, or after a newer one, has no effect.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Change {
+    Incident(IncidentCopy),
+    Heartbeat(HeartbeatId, Box<HeartbeatState>),
+    /// A message that the user may reply to.
+    Message(UserId, Arc<SentMessage>),
+    /// A reply, which must not take effect again if the provider repeats it.
+    Reply(Arc<DecidedReply>),
+    /// A command, which must not take effect again if the client retries it.
+    Command(CommandRecord, CommandResult),
+    /// A user has texted STOP or START.
+    Consent(UserId, ContactMethodId, ConsentChange),
+}
+
+/// One server's version of an incident, with the pages that are not finished.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct IncidentCopy {
+    pub incident: Arc<Incident>,
+    pub pages: Vec<OpenPage>,
+}
+
+/// Identifies what a change is about. A change replaces earlier ones with the same key.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum ChangeKey {
+    Incident(IncidentNumber),
+    Heartbeat(HeartbeatId),
+    Message(Option<NotificationId>),
+    Reply(Timestamp, Option<UserId>, Option<Arc<str>>),
+    Command(Uuid),
+    Consent(ContactMethodId),
+}
+
+impl Change {
+    pub fn key(&self) -> ChangeKey {
+        match self {
+            Self::Incident(copy) => ChangeKey::Incident(copy.incident.number),
+            Self::Heartbeat(id, _) => ChangeKey::Heartbeat(*id),
+            Self::Message(_, message) => ChangeKey::Message(message.id),
+            Self::Reply(reply) => ChangeKey::Reply(reply.at, reply.result.user, reply.id.clone()),
+            Self::Command(record, _) => ChangeKey::Command(record.id),
+            Self::Consent(_, method, _) => ChangeKey::Consent(*method),
+        }
+    }
+
+    pub fn incident(&self) -> Option<&Arc<Incident>> {
+        if let Self::Incident(copy) = self { Some(&copy.incident) } else { None }
+    }
+
+    /// Sorts changes for merging. Resolved incidents come first. Otherwise, an alert's next incident would be
+    /// mistaken for a duplicate of its previous one.
+    pub fn sort(changes: &mut [Self]) {
+        changes.sort_by_cached_key(|change| {
+            (change.incident().is_none_or(|incident| incident.is_open()), change.key())
+        });
+    }
+
+    /// Returns the change that a fact makes to anything but an incident. `state` includes the fact.
+    pub(super) fn of_fact(state: &State, fact: &Fact) -> Option<Self> {
+        match fact {
+            Fact::HeartbeatPinged { id, .. }
+            | Fact::HeartbeatMissed { id, .. }
+            | Fact::HeartbeatMerged { id, .. } => {
+                Some(Self::Heartbeat(*id, Box::new(state.heartbeats.get(id)?.beat.clone())))
+            }
+            // Wait for the outcome, because a message that the provider rejects cannot be taken back from peers.
+            Fact::MessageNoted(note) if !note.ends.is_empty() => {
+                Some(Self::Message(note.user, note.message.clone()?))
+            }
+            Fact::AnswerDecided(reply) => Some(Self::Reply(Arc::clone(reply))),
+            Fact::CommandJudged { id, at, idempotency_key, verdict } => {
+                let record = CommandRecord { at: *at, id: *id, idempotency_key: idempotency_key.clone() };
+                Some(Self::Command(record, verdict.clone()))
+            }
+            Fact::ContactMethodSet { user, method } => {
+                Some(Self::Consent(*user, method.id, method.health.consent?))
+            }
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,241 @@
+//! Runs both stages on a server's own copy of the state.
+//!
+//! The stages pass their facts to each other directly, until neither has more to say. The two states therefore
+//! always agree, and an incident can be copied together with its pages.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use imbl::OrdMap;
+use imbl::ordmap::DiffItem;
+use pd_base::time::Timestamp;
+use uuid::Uuid;
+
+use super::{Change, IncidentCopy, merge, numbers};
+use crate::command::Operation;
+use crate::decide::draft::Draft;
+use crate::decide::input::Input;
+use crate::decide::paging::{escalation, outcomes, page};
+use crate::decide::{Decision, decide_within};
+use crate::evolve::change_incident;
+use crate::fact::{Fact, FactName};
+use crate::id::{IncidentNumber, UserId};
+use crate::incident::PageState;
+use crate::incident::action::ActionKind;
+use crate::notification::reply::poll::Owner;
+use crate::notify;
+use crate::notify::input::Input as NotifyInput;
+use crate::span::Span;
+use crate::state::State;
+use crate::system::activity::{Disruption, DisruptionKind};
+use crate::system::budget::Budget;
+
+/// A budget with which no timer fires.
+const INPUTS_ONLY: Budget = Budget { facts: 0, ..Budget::FULL };
+
+#[derive(Clone, Debug)]
+pub struct LocalState {
+    pub incidents: Arc<State>,
+    pub notify: Arc<notify::state::State>,
+}
+
+/// The result of a decision on a [`LocalState`].
+pub struct Step {
+    pub state: LocalState,
+    pub changes: Vec<Change>,
+    pub notify_facts: Vec<notify::Fact>,
+}
+
+/// Checks that an operation is possible without the database.
+///
+/// # Errors
+/// Returns the reason why it is not.
+pub fn check_operation(
+    state: &State,
+    user: Option<UserId>,
+    operation: &Operation,
+) -> Result<(), &'static str> {
+    const NEEDS_DATABASE: &str =
+        "the database is unavailable, so you can respond to incidents but cannot make this change";
+    if !state.has_format_8() {
+        return Err("the database is unavailable, and responding without it requires `pd store upgrade`");
+    }
+    match operation {
+        Operation::UpdateIncidents(_)
+        | Operation::Snooze { .. }
+        | Operation::ResolveAlerts { .. }
+        | Operation::CreateIncident(_)
+        | Operation::SendPage(_)
+        | Operation::AddNote { .. }
+        | Operation::AddLink { .. }
+        | Operation::RequestResponders { .. }
+        | Operation::CancelResponders { .. }
+        | Operation::ReplyToRequest { .. }
+        | Operation::ChangeSubscribers { .. }
+        | Operation::UpdateStatus { .. }
+        | Operation::RateIncident { .. }
+        | Operation::Answer { .. }
+        | Operation::ReceiveAnswer(_)
+        | Operation::ReportUndelivered { .. }
+        | Operation::ChangeConsent { .. } => Ok(()),
+        Operation::Undo => {
+            let last = user.and_then(|user| state.last_actions.get(&user));
+            let needs_database =
+                last.is_some_and(|action| action.cover.is_some() || action.what == ActionKind::Merge);
+            if needs_database { Err(NEEDS_DATABASE) } else { Ok(()) }
+        }
+        _ => Err(NEEDS_DATABASE),
+    }
+}
+
+impl LocalState {
+    /// Prepares the last known state for use without the database.
+    #[must_use]
+    pub fn detach(&self, node: &str, now: Timestamp, random: u64) -> Self {
+        let mut incidents = State::clone(&self.incidents);
+        incidents.outages.local = Some(numbers::for_outage(&incidents, node));
+        // Receivers deduplicate by ID, and servers cannot share a counter now. Each one starts at its own offset.
+        let seconds = now.as_millis().unsigned_abs() / 1000;
+        incidents.pages_total = (seconds << 32) | (random & 0xfff0_0000);
+        incidents.conversations.notes = self.notify.message_notes;
+        // Messages that are not about an incident wait for the database, which would otherwise repeat them.
+        incidents.shift_timers.clear();
+        let mut notify = notify::state::State::clone(&self.notify);
+        for page in self.notify.pages_of(None) {
+            notify::transfer::remove_page(&mut notify, page);
+        }
+        (notify.format, notify.epoch) = (incidents.format, incidents.epoch());
+        Self { incidents: Arc::new(incidents), notify: Arc::new(notify) }
+    }
+
+    /// Records that the server was not running, so that heartbeats get more time.
+    pub fn note_downtime(&mut self, span: Span) {
+        let disruption = Disruption { span, node: "".into(), kind: DisruptionKind::Stalled };
+        Arc::make_mut(&mut self.incidents).ledger.add_disruption(&disruption);
+    }
+
+    /// Lets this process poll every provider for replies.
+    pub fn assign_polls(&mut self, process: Uuid, since: Timestamp) {
+        for (provider, mut poll) in self.incidents.polls.clone() {
+            if poll.owning_process() != Some(process) {
+                poll.owner = Some(Owner { process, since });
+                Arc::make_mut(&mut self.incidents).polls.insert(provider, poll);
+            }
+        }
+    }
+
+    /// Decides inputs. Timers fire only on the server that is paging.
+    pub fn decide(
+        &self,
+        inputs: &[Input],
+        notify_inputs: &[NotifyInput],
+        now: Timestamp,
+        is_paging: bool,
+    ) -> Step {
+        let budget = if is_paging { Budget::FULL } else { INPUTS_ONLY };
+        let decision = decide_within(&self.incidents, inputs, now, budget);
+        let mut step = self.exchange_facts(decision, notify_inputs.to_vec(), now, budget);
+        for number in step.state.incidents_changed_since(self) {
+            // Not every change shows in the timeline, so `updated_at` has to tell which copy is newer.
+            let before = self.incidents.incidents.get(&number).map_or(now, |incident| incident.updated_at);
+            let at = now.max(before.plus(Duration::from_millis(1)));
+            change_incident(Arc::make_mut(&mut step.state.incidents), number, at, |_| ());
+        }
+        step.with_incidents_changed_since(self)
+    }
+
+    /// Applies a change that a peer or an earlier process made.
+    pub fn merge(&self, change: &Change, now: Timestamp) -> Step {
+        let decision = merge(&self.incidents, change, None, now);
+        self.exchange_facts(decision, Vec::new(), now, INPUTS_ONLY).with_incidents_changed_since(self)
+    }
+
+    /// Completes the pages that were on their way from one stage to the other when the database failed.
+    pub fn resume_pages(&self, now: Timestamp) -> Step {
+        let mut draft = Draft::new(&self.incidents, now);
+        for incident in
+            self.incidents.incidents.values().filter(|incident| escalation::is_triggered(incident))
+        {
+            for pending in incident.escalation.pages.iter().filter(|page| page.state == PageState::Pending) {
+                let result = match self.notify.pages.get(&pending.id) {
+                    Some(page) if page.settled => page.reached,
+                    Some(_) => continue,
+                    None => {
+                        page::resume(&mut draft, incident.number, std::slice::from_ref(pending));
+                        false
+                    }
+                };
+                outcomes::settle_page(&mut draft, incident.number, pending.id, result);
+            }
+        }
+        page::decide(&mut draft);
+        self.exchange_facts(draft.finish(), Vec::new(), now, INPUTS_ONLY).with_incidents_changed_since(self)
+    }
+
+    pub fn copy_of(&self, number: IncidentNumber) -> Option<Change> {
+        let incident = Arc::clone(self.incidents.incidents.get(&number)?);
+        Some(Change::Incident(IncidentCopy {
+            incident,
+            pages: notify::transfer::open_pages(&self.notify, number),
+        }))
+    }
+
+    fn exchange_facts(
+        &self,
+        mut decision: Decision,
+        mut inputs: Vec<NotifyInput>,
+        now: Timestamp,
+        budget: Budget,
+    ) -> Step {
+        let mut step = Step { state: self.clone(), changes: Vec::new(), notify_facts: Vec::new() };
+        loop {
+            let Decision { facts, state } = decision;
+            step.changes.extend(facts.iter().filter_map(|fact| Change::of_fact(&state, fact)));
+            if !facts.is_empty() {
+                step.state.incidents = Arc::new(state);
+            }
+            let concerns_notify = |fact: &Fact| FactName::from(fact).concerns_notify();
+            inputs.extend(facts.into_iter().filter(concerns_notify).map(NotifyInput::Incidents));
+
+            let notified =
+                notify::decide::decide_within(&step.state.notify, &std::mem::take(&mut inputs), now, budget);
+            step.state.notify = Arc::new(notified.state);
+            let outcomes =
+                notified.facts.iter().filter(|fact| notify::FactName::from(*fact).concerns_incidents());
+            let outcomes: Vec<_> = outcomes.cloned().map(Input::Notify).collect();
+            step.notify_facts.extend(notified.facts);
+            if outcomes.is_empty() {
+                return step;
+            }
+            decision = decide_within(&step.state.incidents, &outcomes, now, budget);
+        }
+    }
+
+    fn incidents_changed_since(&self, old: &Self) -> BTreeSet<IncidentNumber> {
+        let notifications = changed_keys(&old.notify.notifications, &self.notify.notifications);
+        let pages =
+            changed_keys(&old.notify.pages, &self.notify.pages).chain(notifications.map(|id| id.page()));
+        pages
+            .filter_map(|id| self.notify.pages.get(&id).or(old.notify.pages.get(&id))?.number)
+            .chain(changed_keys(&old.incidents.incidents, &self.incidents.incidents))
+            .collect()
+    }
+}
+
+impl Step {
+    fn with_incidents_changed_since(mut self, old: &LocalState) -> Self {
+        let numbers = self.state.incidents_changed_since(old);
+        self.changes.extend(numbers.into_iter().filter_map(|number| self.state.copy_of(number)));
+        self
+    }
+}
+
+fn changed_keys<K: Ord + Copy, V: PartialEq>(
+    old: &OrdMap<K, V>,
+    new: &OrdMap<K, V>,
+) -> impl Iterator<Item = K> {
+    old.diff(new).map(|item| match item {
+        DiffItem::Add(key, _) | DiffItem::Remove(key, _) | DiffItem::Update { new: (key, _), .. } => *key,
+    })
+}

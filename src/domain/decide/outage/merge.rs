@@ -1,0 +1,268 @@
+//! Applies a change from a server's local state. That server has already paged and posted about it, so a merge
+//! notifies someone only if it reveals something that neither side knew.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use pd_base::mutants::{self, Mutant};
+use pd_base::time::Timestamp;
+
+use super::reconcile::{Reconciled, reconcile};
+use super::{Change, IncidentCopy, duplicates};
+use crate::access::actor::Agent;
+use crate::decide::Decision;
+use crate::decide::draft::Draft;
+use crate::decide::events::{self, replay};
+use crate::decide::notifications::{information, publish};
+use crate::decide::paging::{escalation, page};
+use crate::fact::Fact;
+use crate::id::{AlertPosition, ContactMethodId, HeartbeatId, IncidentNumber, UserId};
+use crate::incident::patch::IncidentPatch;
+use crate::incident::{
+    Alert, CancelReason, EscalateReason, Incident, LogEntry, LogEntryKind, PageId, PageState, ResolveReason,
+};
+use crate::notification::progress::{OpenPage, PageTransfer, ReplacedPages};
+use crate::notification::reply::conversation::{MessageNote, SentMessage};
+use crate::service::heartbeat::{Health, HeartbeatState};
+use crate::state::{CommandRecord, State};
+use crate::system::outage::HandledTriggers;
+use crate::user::consent::ConsentChange;
+
+/// Maximum number of pages in one fact.
+const PAGES_PER_FACT: usize = 8;
+
+/// Decides a change without firing any timers. If the change is about an incident that has left the state,
+/// `archived` is that incident.
+pub fn merge(state: &State, change: &Change, archived: Option<&Incident>, now: Timestamp) -> Decision {
+    let mut draft = Draft::new(state, now);
+    match change {
+        Change::Incident(copy) => merge_incident(&mut draft, copy, archived),
+        Change::Heartbeat(id, beat) => merge_heartbeat(&mut draft, *id, beat),
+        Change::Message(user, message) => merge_message(&mut draft, *user, message),
+        Change::Consent(user, method, consent) => merge_consent(&mut draft, *user, *method, *consent),
+        Change::Reply(reply) => {
+            if !state.conversations.replies_from(reply.result.user).any(|known| known == reply) {
+                draft.emit(Fact::AnswerDecided(Arc::clone(reply)));
+            }
+        }
+        Change::Command(record, result) => {
+            let CommandRecord { at, id, idempotency_key } = record.clone();
+            if !state.command_results.contains_key(&id) && !mutants::is(Mutant::CommandResultsNotMerged) {
+                draft.emit(Fact::CommandJudged { id, at, idempotency_key, verdict: result.clone() });
+            }
+        }
+    }
+    draft.finish()
+}
+
+fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: Option<&Incident>) {
+    // If the service has been deleted, the replay quarantines the incident's triggers, which pages the last resort.
+    if !draft.state.services.contains_key(&copy.incident.service) {
+        return;
+    }
+    let number = number_for(draft, &copy.incident, archived);
+    let mut theirs = Incident { number, ..Incident::clone(&copy.incident) };
+    let live = draft.incident(number).cloned();
+    let ours = live.as_deref().or(archived.filter(|archived| archived.number == number));
+    if ours.is_some_and(Incident::is_open) {
+        for alert in theirs.alerts.iter_mut().filter(|alert| duplicates::is_stranded(&draft.state, alert)) {
+            alert.moved = None;
+        }
+    }
+    let mut result = reconcile(ours, &theirs);
+    drop_taken_group_keys(&draft.state, &mut result.incident);
+    remember_triggers(draft, ours, &theirs, &result);
+    if ours == Some(&result.incident) {
+        return;
+    }
+    let overlapping = duplicates::find(&draft.state, &result.incident);
+    let transfers = transfer_pages(draft, &mut result, &copy.pages);
+    let mut patches = IncidentPatch::between(live.as_deref(), result.incident).into_iter();
+    // A large incident may be split across entries. Its pages go with the first patch, which sets their IDs.
+    patches.next().into_iter().for_each(|first| draft.emit(Fact::IncidentPatched(Box::new(first))));
+    transfers.into_iter().for_each(|transfer| draft.emit(Fact::PagesTransferred(Box::new(transfer))));
+    patches.for_each(|patch| draft.emit(Fact::IncidentPatched(Box::new(patch))));
+    forget_earlier_actions(draft, &result.added);
+
+    let mut announced = draft.state.clone();
+    if let Some(index) = result.fired_again {
+        // The last thing that subscribers and team channels have heard is the resolve.
+        if let Some(incident) = announced.incidents.get_mut(&number) {
+            Arc::make_mut(incident).status = theirs.status.clone();
+        }
+        reopen(draft, AlertPosition { number, index });
+    }
+    resolve_if_no_alert_is_open(draft, number);
+    duplicates::settle(draft, &theirs, &result.added, &overlapping);
+    page::decide(draft);
+    information::decide(draft, &announced);
+    publish::decide(draft, &announced);
+}
+
+/// A group key belongs to one open incident, so the incident that has it on our side keeps it.
+fn drop_taken_group_keys(state: &State, incident: &mut Incident) {
+    let (number, service, is_open) = (incident.number, incident.service, incident.is_open());
+    let Some(group) = incident.group.as_mut().filter(|_| is_open) else { return };
+    group.keys.retain(|key| state.groups.get(&(service, key.clone())).is_none_or(|holder| *holder == number));
+    if group.keys.is_empty() {
+        incident.group = None;
+    }
+}
+
+/// Pages for an alert that triggered after the other side had resolved its incident.
+fn reopen(draft: &mut Draft, position: AlertPosition) {
+    let Some((incident, alert)) = draft.state.alert(position) else { return };
+    let by = Agent::Integration(alert.integration);
+    // Whoever resolved the incident believes that it is over, so the next level's timer is not enough.
+    let starts_over = escalation::is_triggered(incident) && incident.hold.is_none();
+    let mut reopened = Incident::clone(incident);
+    reopened.timeline.push(LogEntry {
+        at: draft.now,
+        agent: by,
+        what: LogEntryKind::Reopened { alert: position.index },
+    });
+    duplicates::replace(draft, reopened);
+    if starts_over {
+        draft.emit(Fact::PagesRecalled {
+            number: position.number,
+            reason: CancelReason::Resolved,
+            at: draft.now,
+        });
+        escalation::enter_level(draft, position.number, 1, 0, EscalateReason::Reopened, by);
+    } else {
+        replay::page_again(draft, position);
+    }
+}
+
+/// Returns the incident's own number, unless another incident has it. That takes a restore from a backup, or two
+/// servers that share a reservation.
+fn number_for(draft: &Draft, theirs: &Incident, archived: Option<&Incident>) -> IncidentNumber {
+    let is_same = |ours: &Incident| {
+        (ours.created_at, ours.service, ours.key()) == (theirs.created_at, theirs.service, theirs.key())
+    };
+    let holder = draft.incident(theirs.number).map(Arc::as_ref).or(archived);
+    if holder.is_none_or(|ours| (ours.created_at, ours.service) == (theirs.created_at, theirs.service)) {
+        return theirs.number;
+    }
+    let renumbered = draft.state.incidents.values().rfind(|ours| is_same(ours));
+    renumbered.map_or_else(|| draft.next_incident_number(), |ours| ours.number)
+}
+
+fn remember_triggers(draft: &mut Draft, ours: Option<&Incident>, theirs: &Incident, result: &Reconciled) {
+    for (alert, index) in theirs.alerts.iter().zip(&result.alert_indexes) {
+        let Some(index) = index.filter(|_| !duplicates::is_stranded(&draft.state, alert)) else { continue };
+        let merged = &result.incident.alerts[index as usize];
+        let before = ours.and_then(|ours| ours.alerts.get(index as usize));
+        let position = AlertPosition { number: theirs.number, index };
+        let key = (alert.integration, alert.dedup_key.clone(), theirs.number, index);
+        let known = draft.state.outages.triggers.get(&key).cloned();
+        let added = merged.events - before.map_or(0, |before| before.events);
+        let latest_at = alert.latest_at.min(merged.latest_at);
+        let was_known = known.as_ref().map_or(before == Some(alert), |known| latest_at <= known.latest_at);
+        if added == 0 && was_known {
+            continue;
+        }
+        draft.emit(Fact::TriggersHandled(Box::new(HandledTriggers {
+            integration: alert.integration,
+            dedup_key: alert.dedup_key.clone(),
+            alert: position,
+            first_at: alert.created_at.min(merged.created_at),
+            latest_at: known.as_ref().map_or(latest_at, |known| known.latest_at.max(latest_at)),
+            pending: known.map_or(0, |known| known.pending) + added,
+            merged_at: draft.now,
+        })));
+    }
+}
+
+/// Selects the other side's pages that this side continues, and gives them IDs that are valid here.
+fn transfer_pages(draft: &Draft, result: &mut Reconciled, pages: &[OpenPage]) -> Vec<PageTransfer> {
+    let mut pages_total = draft.state.pages_total;
+    let mut new_ids = BTreeMap::new();
+    let mut renumber = |id: PageId, is_settled: bool| {
+        // The database may still hold an outdated result for a settled page, which must not apply to it.
+        let is_known = id.n() <= draft.state.pages_total && !is_settled;
+        let keeps_id = id.epoch() == draft.state.epoch() && (is_known || draft.state.outages.is_local());
+        *new_ids.entry(id).or_insert_with(|| {
+            pages_total += u64::from(!keeps_id);
+            if keeps_id { id } else { PageId::new(draft.state.epoch(), pages_total) }
+        })
+    };
+    let replaces = result.replaced_pages;
+    let is_continued = |open: &&OpenPage| {
+        let has_new_cause = result.added.iter().any(|entry| entry.at == open.page.at);
+        replaces.includes(open.page.purpose) || (has_new_cause && !open.page.purpose.escalates())
+    };
+    let mut pages: Vec<_> = pages.iter().filter(is_continued).cloned().collect();
+    for open in &mut pages {
+        open.id = renumber(open.id, open.page.settled);
+        open.page.number = Some(result.incident.number);
+    }
+    if replaces != ReplacedPages::None {
+        for page in &mut result.incident.escalation.pages {
+            page.id = renumber(page.id, page.state != PageState::Pending);
+        }
+    }
+    if mutants::is(Mutant::PagesNotTransferred) {
+        pages.clear();
+    }
+    let number = result.incident.number;
+    let removal = PageTransfer { number, replaces, pages: Vec::new(), pages_total };
+    let addition =
+        |pages: &[OpenPage]| PageTransfer { replaces: ReplacedPages::None, pages: pages.to_vec(), ..removal };
+    let additions: Vec<_> = pages.chunks(PAGES_PER_FACT).map(addition).collect();
+    (replaces != ReplacedPages::None).then_some(removal).into_iter().chain(additions).collect()
+}
+
+/// Keeps an undo from reverting an action that is no longer the user's last one.
+fn forget_earlier_actions(draft: &mut Draft, added: &[LogEntry]) {
+    for entry in added {
+        let last = entry.agent.user().and_then(|user| draft.state.last_actions.get(&user));
+        if let Some(by) = last.filter(|action| action.at < entry.at).map(|action| action.by) {
+            draft.emit(Fact::ActionUndone { by, at: draft.now });
+        }
+    }
+}
+
+/// Resolves an incident of which each side has resolved some alerts.
+fn resolve_if_no_alert_is_open(draft: &mut Draft, number: IncidentNumber) {
+    let Some(incident) = draft.open_incident(number) else { return };
+    let is_resolved = |alert: &Alert| alert.resolved_at.is_some();
+    if incident.alerts.len() > 1 && incident.alerts.iter().all(is_resolved) {
+        events::resolve(draft, number, Agent::Service(incident.service), ResolveReason::AlertsResolved);
+    }
+}
+
+fn merge_heartbeat(draft: &mut Draft, id: HeartbeatId, theirs: &HeartbeatState) {
+    let progress =
+        |beat: &HeartbeatState| (beat.last.as_ref().map(|ping| ping.at), beat.health == Health::Missed);
+    let ours = draft.state.heartbeats.get(&id);
+    if ours.is_some_and(|ours| !ours.paused && progress(&ours.beat) < progress(theirs)) {
+        draft.emit(Fact::HeartbeatMerged { id, beat: Box::new(theirs.clone()) });
+    }
+}
+
+fn merge_message(draft: &mut Draft, user: UserId, theirs: &Arc<SentMessage>) {
+    let progress = |message: &SentMessage| (message.at, message.receipt().is_some());
+    let state = &draft.state;
+    let is_known = |ours: &Arc<SentMessage>| ours.id == theirs.id && progress(ours) >= progress(theirs);
+    if state.users.contains_key(&user) && !state.conversations.messages_to(user).any(is_known) {
+        let (n, epoch) = (state.conversations.notes, state.epoch());
+        let note = MessageNote {
+            n,
+            epoch,
+            user,
+            ends: Vec::from_iter(theirs.id),
+            message: Some(Arc::clone(theirs)),
+        };
+        draft.emit(Fact::MessageNoted(Box::new(note)));
+    }
+}
+
+fn merge_consent(draft: &mut Draft, user: UserId, id: ContactMethodId, theirs: ConsentChange) {
+    let Some(ours) = draft.state.users.get(&user).and_then(|user| user.contact_method(id)) else { return };
+    if ours.health.consent.is_none_or(|known| known.at < theirs.at) {
+        let mut method = Box::new(ours.clone());
+        method.health.consent = Some(theirs);
+        draft.emit(Fact::ContactMethodSet { user, method });
+    }
+}

@@ -1,0 +1,184 @@
+//! Combines two versions of one incident.
+//!
+//! Usually one version continues the other, and replaces it. If both have changed, the timelines and alerts are
+//! combined, and the status and escalation come from one side: a resolve wins over a responder's other actions, and
+//! those win over timers. A resolve never applies to a trigger that came after it.
+
+use pd_base::mutants::{self, Mutant};
+use pd_base::time::Timestamp;
+
+use super::timelines;
+use crate::event::source_order::CLOCK_SKEW_MAX;
+use crate::incident::{Alert, Incident, LogEntry, LogEntryKind};
+use crate::notification::progress::ReplacedPages;
+
+pub(super) struct Reconciled {
+    pub(super) incident: Incident,
+    /// The timeline entries that are new to our side.
+    pub(super) added: Vec<LogEntry>,
+    /// For each of their alerts, its index in the result. An alert cannot join an incident that stays resolved, so
+    /// it is left to the replay.
+    pub(super) alert_indexes: Vec<Option<u32>>,
+    pub(super) replaced_pages: ReplacedPages,
+    /// An alert that triggered on our side after their side had resolved the incident.
+    pub(super) fired_again: Option<u32>,
+}
+
+pub(super) fn reconcile(ours: Option<&Incident>, theirs: &Incident) -> Reconciled {
+    let Some(ours) = ours else {
+        return Reconciled {
+            incident: theirs.clone(),
+            added: theirs.timeline.clone(),
+            alert_indexes: (0..).map(Some).take(theirs.alerts.len()).collect(),
+            replaced_pages: ReplacedPages::All,
+            fired_again: None,
+        };
+    };
+    let (mut alerts, alert_indexes) = combine_alerts(ours, theirs);
+    let theirs = Incident {
+        timeline: timelines::align(&theirs.timeline, &alert_indexes, &ours.timeline),
+        ..theirs.clone()
+    };
+    let only_ours = timelines::difference(&ours.timeline, &theirs.timeline);
+    let only_theirs = timelines::difference(&theirs.timeline, &ours.timeline);
+
+    let has_new_resolve =
+        ours.is_open() && !theirs.is_open() && !has_seen_resolve(ours, theirs.status_changed_at);
+    let fired_again =
+        (0..).zip(&alerts).find(|(_, alert)| has_new_resolve && alert.is_open()).map(|(index, _)| index);
+    let takes_theirs = match (ours.is_open(), theirs.is_open()) {
+        (true, false) => has_new_resolve && fired_again.is_none(),
+        (false, true) => has_seen_resolve(&theirs, ours.status_changed_at),
+        _ if only_ours.is_empty() => !only_theirs.is_empty() || theirs.updated_at > ours.updated_at,
+        (true, true) => {
+            !only_theirs.is_empty() && progress(&theirs, &only_theirs) > progress(ours, &only_ours)
+        }
+        (false, false) => false,
+    };
+    let (winner, only_winner, loser, only_loser) = if takes_theirs {
+        (&theirs, &only_theirs, ours, &only_ours)
+    } else {
+        (ours, &only_ours, &theirs, &only_theirs)
+    };
+
+    let mut incident = Incident {
+        timeline: timelines::combine(&winner.timeline, &loser.timeline, only_loser),
+        revision: ours.revision,
+        ..winner.clone()
+    };
+    for entry in only_loser.iter().filter(|entry| !timelines::is_superseded(entry, only_winner)) {
+        copy_edit(&mut incident, loser, entry);
+    }
+    if !incident.is_open() {
+        for alert in alerts.iter_mut().filter(|alert| alert.is_open()) {
+            alert.resolved_at = Some(incident.status_changed_at);
+        }
+    }
+    incident.alerts = alerts;
+    if incident != *ours {
+        incident.updated_at = ours.updated_at.max(theirs.updated_at);
+    }
+    let replaced_pages = match (takes_theirs, only_ours.is_empty()) {
+        (false, _) => ReplacedPages::None,
+        (true, false) => ReplacedPages::Escalation,
+        (true, true) => ReplacedPages::All,
+    };
+    Reconciled { incident, added: only_theirs, alert_indexes, replaced_pages, fired_again }
+}
+
+/// Ranks how far the response has come. `entries` are those that the other side does not have.
+pub(super) fn progress(incident: &Incident, entries: &[LogEntry]) -> impl Ord + use<> {
+    let last_message = entries.iter().rfind(|entry| matches!(entry.what, LogEntryKind::Notified { .. }));
+    let escalation = &incident.escalation;
+    (
+        timelines::last_intervention(entries).filter(|_| !mutants::is(Mutant::MergeIgnoresActions)),
+        (escalation.round, escalation.level, escalation.reached),
+        incident.acted.as_ref().map(|acted| acted.at),
+        last_message.map(|entry| entry.at),
+    )
+}
+
+/// Whether the incident's timeline has the resolve at this time. If the incident is open, it has been reopened.
+fn has_seen_resolve(incident: &Incident, at: Timestamp) -> bool {
+    incident.timeline.iter().any(|entry| {
+        entry.at == at
+            && matches!(entry.what, LogEntryKind::Resolved { .. } | LogEntryKind::AlertResolved { .. })
+    })
+}
+
+/// Returns the alerts of both sides, and the index that each of their alerts has among them.
+fn combine_alerts(ours: &Incident, theirs: &Incident) -> (Vec<Alert>, Vec<Option<u32>>) {
+    let accepts_alerts = ours.is_open() || has_seen_resolve(theirs, ours.status_changed_at);
+    let mut alerts = ours.alerts.clone();
+    let mut indexes = Vec::new();
+    for (their_index, their_alert) in theirs.alerts.iter().enumerate() {
+        let is_same = |index: &usize| {
+            alerts.get(*index).is_some_and(|alert| {
+                (alert.integration, &alert.dedup_key) == (their_alert.integration, &their_alert.dedup_key)
+                    && (alert.created_at == their_alert.created_at
+                        || (alert.is_open() && their_alert.is_open()))
+            })
+        };
+        let mut index = std::iter::once(their_index).chain(0..alerts.len()).find(is_same);
+        match index {
+            Some(index) => update_alert(&mut alerts[index], their_alert, ours, theirs),
+            None if accepts_alerts || !their_alert.is_open() => {
+                index = Some(alerts.len());
+                alerts.push(their_alert.clone());
+            }
+            None => {}
+        }
+        indexes.push(index.and_then(|index| u32::try_from(index).ok()));
+    }
+    (alerts, indexes)
+}
+
+fn update_alert(alert: &mut Alert, their_alert: &Alert, ours: &Incident, theirs: &Incident) {
+    match (alert.resolved_at, their_alert.resolved_at) {
+        _ if alert.moved.is_some() => return,
+        // Their later triggers are left to the replay, which opens a new incident for them.
+        (Some(at), None) if !has_seen_resolve(theirs, at) => return,
+        (Some(_), None) => alert.resolved_at = None,
+        (None, Some(at)) => {
+            let has_fired_again = alert.latest_at > their_alert.latest_at
+                && alert.latest_at.plus(CLOCK_SKEW_MAX) >= at
+                && !mutants::is(Mutant::MergedResolveIgnoresTriggers);
+            if has_fired_again || has_seen_resolve(ours, at) {
+                return;
+            }
+            alert.resolved_at = Some(at);
+        }
+        (None, None) | (Some(_), Some(_)) => {}
+    }
+    alert.moved = their_alert.moved;
+    alert.events = alert.events.max(their_alert.events);
+    if their_alert.latest_at > alert.latest_at {
+        alert.latest = their_alert.latest;
+        alert.latest_at = their_alert.latest_at;
+        alert.amended = their_alert.amended.clone().or(alert.amended.take());
+    }
+}
+
+/// Copies the edit that a timeline entry records, if it is independent of the status and the escalation.
+fn copy_edit(incident: &mut Incident, from: &Incident, entry: &LogEntry) {
+    match &entry.what {
+        LogEntryKind::TitleChanged { .. } => incident.title.clone_from(&from.title),
+        LogEntryKind::PriorityChanged { .. } => incident.priority = from.priority,
+        LogEntryKind::LeadChanged { .. } => incident.lead = from.lead,
+        LogEntryKind::BridgeChanged { .. } => incident.conference_bridge.clone_from(&from.conference_bridge),
+        LogEntryKind::MergedFrom { .. } => incident.merged.clone_from(&from.merged),
+        LogEntryKind::SubscribersChanged { added, removed } => {
+            incident.subscribers.retain(|user| !added.contains(user) && !removed.contains(user));
+            incident.subscribers.extend(added);
+        }
+        LogEntryKind::RespondersRequested { .. } | LogEntryKind::ResponderReplied { .. } => {
+            for responder in &from.responders {
+                if entry.users().any(|(user, _)| user == responder.user) {
+                    incident.responders.retain(|known| known.user != responder.user);
+                    incident.responders.push(responder.clone());
+                }
+            }
+        }
+        _ => {}
+    }
+}

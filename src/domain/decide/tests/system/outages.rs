@@ -1,0 +1,255 @@
+//! Tests of what the database has after servers have worked without it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::mutants::{self, Mutant};
+use proptest::prelude::*;
+use uuid::Uuid;
+
+use crate::command::{IncidentChange, Operation, ServiceChange, StatusChange};
+use crate::decide::input::Input;
+use crate::decide::outage::{Change, ChangeKey, LocalState, check_operation, merge};
+use crate::decide::tests::world::World;
+use crate::evolve::snapshot;
+use crate::fact::Fact;
+use crate::incident::{Incident, LogEntryKind, ResolveReason, Status};
+use crate::service::Grouping;
+
+const LIVE_INTAKE: u128 = 1;
+
+/// A server without the database.
+struct Server {
+    state: LocalState,
+    changes: BTreeMap<ChangeKey, Change>,
+    events: Vec<Input>,
+}
+
+struct Outage {
+    world: World,
+    servers: BTreeMap<&'static str, Server>,
+    notes: usize,
+    pages_in_recovery: usize,
+}
+
+impl Outage {
+    fn new() -> Self {
+        let mut world = World::new();
+        for node in ["a", "b"] {
+            world.accepts(None, Operation::ReserveNumbers { node: node.into() });
+        }
+        Self { world, servers: BTreeMap::new(), notes: 0, pages_in_recovery: 0 }
+    }
+
+    /// Runs steps such as `a trigger`, ten seconds apart. `db` is a server that has the database. `cut` cuts off `a`
+    /// and `b`, which exchange changes only in a step such as `a tells b`.
+    fn run(&mut self, script: &str) {
+        for step in script.split("; ") {
+            self.world.now = self.world.now.plus(Duration::from_secs(10));
+            match step.split(' ').collect::<Vec<_>>()[..] {
+                ["cut"] => self.cut_off(),
+                [node, "recover"] => self.recover(node),
+                [node, "tells", peer] => self.send_changes(node, peer),
+                [node, action] => self.act(node, action, "disk"),
+                [node, action, key] => self.act(node, action, key),
+                _ => panic!("unknown step: {step}"),
+            }
+        }
+    }
+
+    fn cut_off(&mut self) {
+        let known = LocalState { incidents: Arc::new(self.world.state.clone()), notify: Arc::default() };
+        for (node, random) in [("a", 1 << 20), ("b", 2 << 20)] {
+            let state = known.detach(node, self.world.now, random);
+            self.servers.insert(node, Server { state, changes: BTreeMap::new(), events: Vec::new() });
+        }
+    }
+
+    fn act(&mut self, node: &str, action: &str, key: &str) {
+        let world = &mut self.world;
+        let server = self.servers.get_mut(node);
+        let state = server.as_ref().map_or(&world.state, |server| &server.state.incidents);
+        let open =
+            state.open_alerts.iter().find(|((_, open), _)| open.as_str() == key).map(|(_, number)| *number);
+        let intake = if server.is_some() { node.as_bytes()[0].into() } else { LIVE_INTAKE };
+        let inputs = match (action, open) {
+            ("trigger" | "resolve", _) => {
+                vec![world.event(action.parse().unwrap(), key, intake, Duration::ZERO)]
+            }
+            ("timeout", _) => {
+                world.now = world.now.plus(Duration::from_mins(30));
+                Vec::new()
+            }
+            (_, None) => Vec::new(),
+            ("note", Some(incident)) => {
+                self.notes += 1;
+                vec![world.command(
+                    Some("ann"),
+                    Operation::AddNote { incident, content: self.notes.to_string().into() },
+                )]
+            }
+            ("escalate", Some(number)) => {
+                let change = IncidentChange { escalation_level: Some(2), ..IncidentChange::of(number) };
+                vec![world.command(Some("ann"), Operation::UpdateIncidents(vec![change]))]
+            }
+            (_, Some(number)) => {
+                let status =
+                    Some(if action == "ack" { StatusChange::Acknowledged } else { StatusChange::Resolved });
+                let change = IncidentChange { status, ..IncidentChange::of(number) };
+                vec![world.command(Some("ann"), Operation::UpdateIncidents(vec![change]))]
+            }
+        };
+        let Some(server) = server else { return drop(world.decide(&inputs)) };
+        let step = server.state.decide(&inputs, &[], world.now, true);
+        server.state = step.state;
+        server.changes.extend(step.changes.into_iter().map(|change| (change.key(), change)));
+        server.events.extend(inputs.into_iter().filter(|input| matches!(input, Input::Event(_))));
+    }
+
+    fn send_changes(&mut self, from: &str, to: &str) {
+        let mut changes = Vec::from_iter(self.servers[from].changes.values().cloned());
+        Change::sort(&mut changes);
+        let server = self.servers.get_mut(to).unwrap();
+        for change in &changes {
+            let step = server.state.merge(change, self.world.now);
+            server.state = step.state;
+            server.changes.extend(step.changes.into_iter().map(|change| (change.key(), change)));
+        }
+    }
+
+    fn recover(&mut self, node: &str) {
+        let Some(server) = self.servers.remove(node) else { return };
+        let world = &mut self.world;
+        let mut changes = Vec::from_iter(server.changes.into_values());
+        Change::sort(&mut changes);
+        let mut facts = Vec::new();
+        for change in &changes {
+            let decision = merge(&world.state, change, None, world.now);
+            facts.extend(decision.facts);
+            world.state = decision.state;
+        }
+        for change in &changes {
+            assert_eq!(
+                merge(&world.state, change, None, world.now).facts,
+                [],
+                "a repeated merge should do nothing"
+            );
+        }
+        assert!(snapshot::restore(snapshot::records(&world.state)) == world.state, "an index is wrong");
+
+        let intake = world.id();
+        let mut replay =
+            vec![Input::IntakeRegistered { intake, process: Uuid::nil(), at: world.now, is_replay: true }];
+        replay.extend(server.events);
+        for input in &mut replay {
+            if let Input::Event(event) = input {
+                event.address.intake = intake;
+            }
+        }
+        facts.extend(world.decide(&replay));
+        self.pages_in_recovery += facts.iter().filter(|fact| matches!(fact, Fact::UserPaged(_))).count();
+    }
+
+    /// Describes each incident's status, level and number of triggers.
+    fn incidents(&self) -> String {
+        let describe = |incident: &Arc<Incident>| {
+            let status = match incident.status {
+                Status::Resolved { reason: ResolveReason::Merged { into }, .. } => format!("in #{into}"),
+                Status::Triggered => format!("level {}", incident.escalation.level),
+                _ => incident.status.as_str().to_owned(),
+            };
+            format!("#{} {status} x{}", incident.number, incident.alerts[0].events)
+        };
+        self.world.state.incidents.values().map(describe).collect::<Vec<_>>().join(", ")
+    }
+}
+
+#[test]
+fn recovery_pages_only_for_what_nobody_has_seen() {
+    for (script, incidents, pages) in [
+        ("cut; a trigger; a trigger", "#101 level 1 x2", 0),
+        ("db trigger; cut; a timeout", "#1 level 2 x1", 0),
+        ("cut; a trigger; a ack; a trigger", "#101 acknowledged x2", 0),
+        ("cut; a trigger; a close", "#101 resolved x1", 0),
+        ("cut; a trigger; a resolve; a trigger; a ack", "#101 resolved x1, #111 acknowledged x1", 0),
+        ("db trigger; cut; a trigger; b trigger; db trigger", "#1 level 1 x4", 0),
+        ("db trigger; cut; a ack; b timeout", "#1 acknowledged x1", 0),
+        ("db trigger; cut; b ack; a timeout", "#1 acknowledged x1", 0),
+        ("db trigger; cut; a close; b ack", "#1 resolved x1", 0),
+        ("cut; a trigger; b trigger; b ack", "#101 in #102 x1, #102 acknowledged x1", 0),
+        ("cut; a trigger; b trigger; a close", "#101 resolved x1, #102 resolved x1", 0),
+        ("cut; a trigger; b resolve", "#101 resolved x1", 0),
+        ("cut; a trigger; db resolve", "#101 resolved x1", 0),
+        ("cut; a trigger; a close; b trigger", "#101 resolved x1, #102 level 1 x1", 0),
+        ("db trigger; cut; a close; db trigger", "#1 level 1 x2", 1),
+        ("cut; a trigger; b trigger; b ack; a escalate", "#101 level 2 x1, #102 in #101 x1", 0),
+        ("db trigger; db ack; cut; a close; db trigger", "#1 level 1 x2", 1),
+        ("db trigger; db ack; cut; a resolve; db trigger", "#1 level 1 x2", 1),
+        ("db trigger; db ack; cut; db close; a trigger", "#1 resolved x1, #2 level 1 x1", 1),
+    ] {
+        let mut outage = Outage::new();
+        outage.run(&format!("{script}; a recover; b recover"));
+        assert_eq!((outage.incidents().as_str(), outage.pages_in_recovery), (incidents, pages), "{script}");
+    }
+}
+
+#[test]
+fn trigger_is_not_lost_in_a_duplicate_that_the_database_has_resolved() {
+    let mut outage = Outage::new();
+    outage.run("cut; a trigger; db trigger; db close; b trigger; a tells b; a recover; b recover");
+    assert_eq!(outage.world.state.open_alerts.len(), 1, "{}", outage.incidents());
+}
+
+#[test]
+fn replay_does_not_count_a_merged_trigger_again() {
+    for (mutant, incidents) in
+        [(Some(Mutant::ReplayIgnoresMerge), "#101 level 1 x2"), (None, "#101 level 1 x1")]
+    {
+        mutants::set(mutant);
+        let mut outage = Outage::new();
+        outage.run("cut; a trigger; a recover");
+        assert_eq!(outage.incidents(), incidents);
+    }
+}
+
+#[test]
+fn normal_numbering_skips_the_numbers_of_a_server_that_is_still_away() {
+    let mut outage = Outage::new();
+    outage.run("cut; a trigger x; b trigger y; a recover; db trigger z; b recover");
+    assert_eq!(outage.incidents(), "#101 level 1 x1, #102 level 1 x1, #103 level 1 x1");
+    assert_eq!(outage.world.state.incidents_opened(), 3);
+}
+
+#[test]
+fn configuration_cannot_change_without_the_database() {
+    let world = World::new();
+    let rejection = check_operation(&world.state, None, &Operation::DeleteService { id: world.service });
+    assert!(rejection.unwrap_err().contains("the database is unavailable"));
+}
+
+proptest! {
+    #[test]
+    fn no_note_or_later_trigger_is_lost(
+        steps in prop::collection::vec("(a|b|db) (trigger|trigger|resolve|ack|close|note|timeout) [xy]", 1..14),
+        first in "[ab]",
+        is_grouped: bool,
+    ) {
+        let mut outage = Outage::new();
+        if is_grouped {
+            let change = ServiceChange { grouping: Some(Some(Grouping::Time(None))), ..ServiceChange::default() };
+            outage.world.accepts(None, Operation::UpdateService { id: outage.world.service, change: Box::new(change) });
+        }
+        outage.run(&format!("db trigger x; cut; {}; {first} recover; a recover; b recover", steps.join("; ")));
+        let incidents = || outage.world.state.incidents.values();
+        let is_note = |entry: &&crate::incident::LogEntry| matches!(entry.what, LogEntryKind::Annotated { .. });
+        prop_assert_eq!(incidents().flat_map(|incident| &incident.timeline).filter(is_note).count(), outage.notes);
+        for key in ["x", "y"] {
+            let alerts = incidents().flat_map(|incident| &incident.alerts);
+            let open = alerts.filter(|alert| alert.is_open() && alert.dedup_key.as_str() == key).count();
+            let last = |action: &str| steps.iter().rposition(|step| step.contains(action));
+            let must_be_open = last(&format!("trigger {key}")) > last(&format!("resolve {key}")).max(last("close"));
+            prop_assert!((usize::from(must_be_open)..=1).contains(&open), "{key} has {open} open alerts");
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! Moves unfinished pages from one state to another, during and after a database outage.
+
+use std::sync::Arc;
+
+use super::queue::{insert, message_ended, remove};
+use super::state::{Notification, Page, State};
+use crate::id::IncidentNumber;
+use crate::incident::PageId;
+use crate::notification::progress::{OpenPage, PageTransfer};
+
+pub(crate) fn open_pages(state: &State, number: IncidentNumber) -> Vec<OpenPage> {
+    let open_page = |id: PageId| {
+        let page = Page::clone(state.pages.get(&id)?);
+        let notification = |id| state.notifications.get(&id).map(|open| Notification::clone(open));
+        let notifications = page.open_ids(id).map(notification).collect::<Option<_>>()?;
+        Some(OpenPage { id, page, notifications })
+    };
+    state.pages_of(Some(number)).filter_map(open_page).collect()
+}
+
+pub(super) fn apply(state: &mut State, transfer: &PageTransfer) {
+    let is_replaced =
+        |id: &PageId| state.pages.get(id).is_some_and(|page| transfer.replaces.includes(page.purpose));
+    for id in state.pages_of(Some(transfer.number)).filter(is_replaced).collect::<Vec<_>>() {
+        remove_page(state, id);
+    }
+    for OpenPage { id, page, notifications } in &transfer.pages {
+        remove_page(state, *id);
+        insert_page(state, *id, Arc::new(page.clone()));
+        for (id, notification) in page.open_ids(*id).zip(notifications) {
+            insert(state, id, notification.clone());
+        }
+    }
+}
+
+/// Inserts a page without its notifications.
+pub(super) fn insert_page(state: &mut State, id: PageId, page: Arc<Page>) {
+    state.by_incident.insert((page.number, id));
+    state.awaited_reports.extend(page.awaiting.iter().map(|report| (report.until, id)));
+    state.page_checks.extend(page.check_at.map(|at| (at, id)));
+    state.pages.insert(id, page);
+}
+
+pub(crate) fn remove_page(state: &mut State, id: PageId) {
+    let Some(page) = state.pages.get(&id).cloned() else { return };
+    for id in page.open_ids(id) {
+        if let Some(notification) = remove(state, id) {
+            message_ended(state, notification.queue_id(), id, false);
+        }
+    }
+    for report in &page.awaiting {
+        state.awaited_reports.remove(&(report.until, id));
+    }
+    if let Some(at) = page.check_at {
+        state.page_checks.remove(&(at, id));
+    }
+    state.by_incident.remove(&(page.number, id));
+    state.pages.remove(&id);
+}

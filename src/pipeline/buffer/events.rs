@@ -1,0 +1,100 @@
+//! Makes events available for paging during an outage: the buffered ones, and those that the database stored just
+//! before it failed.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use pd_store::journal::{Entry, Error, JournalName, Seq};
+use uuid::Uuid;
+
+use super::{Buffer, Incoming, Slot};
+use crate::intake_journal::BufferedEvents;
+use crate::peers::{BufferedEntry, Cursors, Request, Response};
+
+const RECENT_FOR: Duration = Duration::from_secs(30);
+const RECENT_BYTES_MAX: usize = 2 << 20;
+const PEER_READ_TIMEOUT: Duration = Duration::from_millis(800);
+
+/// The batches that this server has most recently stored in the database.
+#[derive(Default)]
+pub(super) struct RecentBatches {
+    batches: VecDeque<(Duration, Slot, Bytes)>,
+    bytes: usize,
+}
+
+impl Buffer {
+    pub(crate) fn note_stored(&self, slot: Slot, body: Bytes) {
+        let mut recent = self.0.recent.lock();
+        recent.bytes += body.len();
+        recent.batches.push_back((self.0.clock.monotonic(), slot, body));
+        while recent.bytes > RECENT_BYTES_MAX
+            && let Some((_, _, oldest)) = recent.batches.pop_front()
+        {
+            recent.bytes -= oldest.len();
+        }
+    }
+
+    /// Buffers the events that are stored but not yet processed, which would otherwise page only after the outage.
+    /// The replay finds them in the database, and skips them.
+    pub(crate) async fn buffer_unprocessed(&self, consumed: impl Fn(&JournalName) -> Seq) {
+        let _appending = self.0.appending.lock().await;
+        let recent = std::mem::take(&mut *self.0.recent.lock());
+        let now = self.0.clock.monotonic();
+        for (stored_at, slot, body) in recent.batches {
+            if now > stored_at + RECENT_FOR || consumed(&JournalName::intake_events(slot.intake)) > slot.seq {
+                continue;
+            }
+            let events = super::log::split_by_source(&body);
+            let incoming: Vec<_> =
+                events.iter().map(|(source, records)| Incoming { source: Some(*source), records }).collect();
+            if let Err(error) = self.append_locked(&incoming, Some(slot)).await {
+                return tracing::error!(%error, "cannot buffer the events from just before the outage");
+            }
+        }
+    }
+
+    /// Reads the next entries that have been neither decided locally nor replayed.
+    pub(crate) async fn undecided(&self, cursors: &Cursors) -> Result<Vec<BufferedEntry>, Error> {
+        let unread = self.with_current_log(|log| {
+            let from = cursors.get(&log.id).copied().unwrap_or_default().max(log.replayed_until);
+            (from < log.next).then_some((log.id, from))
+        });
+        let Some((log, from)) = unread.flatten() else { return Ok(Vec::new()) };
+        let describe = |(seq, entry): (u64, Entry)| {
+            let slot = self.with_log(log, |log| log.unconfirmed.get(&entry.id).copied()).flatten();
+            let stored_at = slot.map(|slot| (JournalName::intake_events(slot.intake), slot.seq));
+            BufferedEntry { log, seq: Seq(seq), entry, stored_at }
+        };
+        Ok((from.0..).zip(self.read(log, from).await?).map(describe).collect())
+    }
+
+    pub(crate) async fn own_entry(&self, log: Uuid, seq: Seq) -> Option<Entry> {
+        self.with_log(log, |_| ())?;
+        self.0.disk.entry(&super::log::name(log), seq).await.ok()?
+    }
+}
+
+impl BufferedEvents for Buffer {
+    fn is_database_down(&self) -> bool {
+        self.local().is_some()
+    }
+
+    fn is_archive_down(&self) -> bool {
+        self.mode() != pd_wire::buffer::Mode::Normal
+    }
+
+    fn find(&self, log: Uuid, seq: Seq) -> BoxFuture<'_, Option<Entry>> {
+        Box::pin(async move {
+            let own = self.own_entry(log, seq).await;
+            if own.is_some() || self.local().is_none_or(|local| local.state.intakes.contains_key(&log)) {
+                return own;
+            }
+            let responses = self.0.peers.call_all(|_| Request::Entry { log, seq }, PEER_READ_TIMEOUT).await;
+            responses
+                .into_iter()
+                .find_map(|response| if let Response::Entry(entry) = response { entry } else { None })
+        })
+    }
+}

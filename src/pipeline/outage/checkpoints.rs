@@ -1,0 +1,140 @@
+//! Saves an outage on the local disk, so that a restarted server continues it: first the state from before the
+//! outage, and then the changes to it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::mutants::{self, Mutant};
+use pd_base::mutex::Mutex;
+use pd_base::time::Timestamp;
+use pd_domain::decide::outage::{Change, LocalState};
+use pd_domain::evolve::snapshot::{self, Record};
+use pd_domain::notify;
+use pd_store::journal::Error;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use super::change_log::ChangeLog;
+use crate::buffer::{Blob, Blobs, Buffer, OUTAGE_BASE, TOKENS_VALID_FOR};
+use crate::peers::Cursors;
+
+/// The checkpoints are replaced with a single one when they have grown by this much, and have at least doubled.
+const COMPACT_AFTER_BYTES: usize = 2 << 20;
+/// How often an empty checkpoint is written. After a restart, the last one shows how long the server was down.
+const RENEW_AFTER: Duration = Duration::from_mins(1);
+
+/// The state that an outage starts from.
+#[derive(Clone)]
+pub(super) struct Base {
+    pub(super) state: LocalState,
+    pub(super) since: Timestamp,
+    /// See [`PeerStatus::position`](crate::peers::PeerStatus::position).
+    pub(super) position: u64,
+}
+
+#[derive(Serialize, Deserialize)]
+struct StoredBase {
+    since: Timestamp,
+    position: u64,
+    incidents: Vec<Record>,
+    notify: Vec<notify::snapshot::Record>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Checkpoint {
+    changes: Vec<Change>,
+    cursors: Cursors,
+    pages_sent: u64,
+}
+
+/// An outage that an earlier process did not finish.
+pub(super) struct Saved {
+    pub(super) base: Base,
+    pub(super) changes: ChangeLog,
+    pub(super) saved_at: Timestamp,
+}
+
+pub(super) struct Checkpoints {
+    base: Blobs,
+    changes: Blobs,
+    /// The base, until it has been saved.
+    unsaved_base: Option<Base>,
+    /// The version of the change log that is on the disk, and when it was written.
+    saved: Option<(u64, Timestamp)>,
+    bytes_until_compaction: usize,
+}
+
+impl Checkpoints {
+    pub(super) fn new(buffer: &Buffer, unsaved_base: Option<Base>) -> Self {
+        let (base, changes) = (buffer.blobs(OUTAGE_BASE), buffer.blobs("outage/changes"));
+        Self { base, changes, unsaved_base, saved: None, bytes_until_compaction: 0 }
+    }
+
+    pub(super) async fn load(&self, now: Timestamp) -> Result<Option<Saved>, Error> {
+        let Some(blob) = self.base.load().await?.pop() else { return Ok(None) };
+        let StoredBase { since, position, mut incidents, notify } = parse(&blob)?;
+        let mut saved_at = blob.saved_at;
+        let mut changes = ChangeLog::default();
+        for blob in self.changes.load().await? {
+            let checkpoint: Checkpoint = parse(&blob)?;
+            changes.extend(checkpoint.changes);
+            changes.advance(checkpoint.cursors);
+            changes.pages_sent = checkpoint.pages_sent;
+            saved_at = blob.saved_at;
+        }
+        if now.since(saved_at) > TOKENS_VALID_FOR {
+            incidents.retain(|record| !matches!(record, Record::Token(_)));
+        }
+        let incidents = Arc::new(snapshot::restore(incidents.into_iter()));
+        let state = LocalState { incidents, notify: Arc::new(notify::snapshot::restore(notify)) };
+        Ok(Some(Saved { base: Base { state, since, position }, changes, saved_at }))
+    }
+
+    /// Makes the changes durable.
+    pub(super) async fn save(&mut self, log: &Mutex<ChangeLog>, now: Timestamp) -> Result<(), Error> {
+        if mutants::is(Mutant::OutageChangesNotSaved) {
+            return Ok(());
+        }
+        if let Some(Base { state, since, position }) = &self.unsaved_base {
+            let incidents = snapshot::records(&state.incidents).collect();
+            let notify = notify::snapshot::records(&state.notify).collect();
+            let bytes = encode(&StoredBase { since: *since, position: *position, incidents, notify });
+            self.base.replace(&bytes, now).await?;
+            self.unsaved_base = None;
+        }
+        if self
+            .saved
+            .is_some_and(|(version, at)| version == log.lock().version() && now.since(at) < RENEW_AFTER)
+        {
+            return Ok(());
+        }
+        let from = self.saved.filter(|_| self.bytes_until_compaction > 0).map(|(version, _)| version);
+        let (changes, version) = log.lock().since(from.unwrap_or(0), usize::MAX);
+        let cursors = log.lock().cursors.clone();
+        let pages_sent = log.lock().pages_sent;
+        let bytes = encode(&Checkpoint { changes, cursors, pages_sent });
+        if from.is_some() {
+            self.changes.push(&bytes, now).await?;
+            self.bytes_until_compaction = self.bytes_until_compaction.saturating_sub(bytes.len());
+        } else {
+            self.changes.replace(&bytes, now).await?;
+            self.bytes_until_compaction = bytes.len().max(COMPACT_AFTER_BYTES);
+        }
+        self.saved = Some((version, now));
+        Ok(())
+    }
+
+    pub(super) async fn remove(&self) -> Result<(), Error> {
+        // The base goes first. Without its changes, it would repeat the outage's pages.
+        self.base.clear().await?;
+        self.changes.clear().await
+    }
+}
+
+fn encode(value: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(value).expect("records have string keys")
+}
+
+fn parse<T: DeserializeOwned>(blob: &Blob) -> Result<T, Error> {
+    serde_json::from_slice(&blob.bytes).map_err(|error| Error::Damaged(error.to_string()))
+}

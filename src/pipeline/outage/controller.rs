@@ -1,0 +1,262 @@
+//! Follows an outage from start to end.
+//!
+//! ```text
+//! normal -> standby <-> paging
+//!    ^         |          |
+//!    '---- recovering <---'      (and back, if the store fails again)
+//! ```
+//!
+//! In every mode but `normal`, the stages only follow their journals. They must not act on the old state before the
+//! outage has been merged into it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::backoff::Backoff;
+use pd_base::clock::within;
+use pd_domain::decide::outage::LocalState;
+use pd_domain::span::Span;
+use pd_wire::buffer::Mode;
+
+use super::checkpoints::{Base, Checkpoints};
+use super::detector::{Detector, Store};
+use super::local::{Local, Work};
+use super::recovery::Recovery;
+use super::{Outage, TICK, election};
+use crate::buffer::LocalRequest;
+use crate::peers::PeerStatus;
+
+/// The pause between two rounds while there is work, which lets inputs accumulate.
+const ROUND_PAUSE: Duration = Duration::from_millis(20);
+/// How long recovery waits for messages that are being sent. After that, their outcome counts as unknown.
+const SEND_WAIT: Duration = Duration::from_secs(5);
+/// How long recovery waits for the paging server, which has the latest changes, to merge first.
+const LEADER_WAIT: Duration = Duration::from_secs(20);
+/// How long a server that was restarted during an outage looks for the store and its peers before it pages.
+const RESTART_WAIT: Duration = Duration::from_secs(2);
+const RECOVERY_BACKOFF: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(20));
+
+pub(super) struct Controller {
+    outage: Arc<Outage>,
+    detector: Detector,
+    store: Store,
+    current: Option<Current>,
+}
+
+/// The outage in progress. Times are monotonic.
+struct Current {
+    local: Local,
+    began: Duration,
+    is_leader: bool,
+    /// When pages are due, or when a peer was last seen sending them.
+    page_from: Duration,
+    recovery: Option<Recovery>,
+    /// When recovery may be tried again after a failure.
+    retry_at: Duration,
+    backoff: Backoff,
+}
+
+impl Current {
+    fn new(mut local: Local, began: Duration, page_from: Duration) -> Self {
+        local.publish(Mode::Standby);
+        Self {
+            local,
+            began,
+            is_leader: false,
+            page_from,
+            recovery: None,
+            retry_at: began,
+            backoff: RECOVERY_BACKOFF,
+        }
+    }
+}
+
+impl Controller {
+    pub(super) async fn open(outage: Arc<Outage>) -> Self {
+        let checkpoints = Checkpoints::new(&outage.deps.buffer, None);
+        let mut saved = checkpoints.load(outage.deps.env.clock.now()).await.unwrap_or_else(|error| {
+            tracing::error!(%error, "cannot resume the last outage; its events will be replayed and may page again");
+            None
+        });
+        // On SQLite, a stage does not read entries that others append, so it would never see the merge.
+        if !outage.deps.is_store_shared && saved.take().is_some() {
+            tracing::warn!(
+                "discarding the responses from the last outage; its events will be replayed and may page again"
+            );
+            outage.deps.buffer.note_disk_result(&checkpoints.remove().await);
+        }
+        let now = outage.monotonic();
+        let current = saved
+            .map(|saved| Current::new(Local::resume(&outage, saved, checkpoints), now, now + RESTART_WAIT));
+        let controller = Self { outage, detector: Detector::default(), store: Store::Uncertain, current };
+        controller.publish_status(controller.current.as_ref());
+        controller
+    }
+
+    pub(super) async fn run(mut self) {
+        let buffer = self.outage.deps.buffer.clone();
+        let clock = Arc::clone(&self.outage.deps.env.clock);
+        let mut incoming = buffer.local_requests().await;
+        let mut is_busy = false;
+        let mut is_last_round = false;
+        while !is_last_round {
+            // One more round after the dispatcher has stopped saves the last outcomes.
+            is_last_round = self.outage.deps.env.shutdown.is_cancelled();
+            clock.sleep(ROUND_PAUSE).await;
+            let mut requests = Vec::new();
+            if !(is_busy || is_last_round) || !incoming.is_empty() {
+                within(&*clock, TICK, incoming.recv_many(&mut requests, usize::MAX)).await;
+            }
+            self.store = self.detector.observe(&self.outage.deps);
+            is_busy = match self.current.take().or_else(|| self.begin()) {
+                Some(current) => self.step(current, requests).await,
+                None => false,
+            };
+            self.publish_status(self.current.as_ref());
+        }
+    }
+
+    fn begin(&self) -> Option<Current> {
+        let deps = &self.outage.deps;
+        if self.store != Store::Down || !deps.buffer.is_usable() || deps.env.shutdown.is_cancelled() {
+            return None;
+        }
+        let now = self.outage.monotonic();
+        let failed_at = self.detector.last_progress();
+        let position = self.position();
+        let age = if position == 0 { deps.buffer.saved_state_age() } else { now.checked_sub(failed_at) };
+        let state = LocalState {
+            incidents: deps.buffer.last_known_state(),
+            notify: Arc::clone(&deps.notify.state.borrow()),
+        };
+        let base = Base { state, since: deps.env.clock.now().minus(age.unwrap_or_default()), position };
+        tracing::warn!("cannot reach the database; continuing from the last known state");
+        Some(Current::new(
+            Local::begin(&self.outage, &base),
+            now,
+            failed_at + deps.buffer.settings().page_after,
+        ))
+    }
+
+    /// Runs one round, and returns whether more work is waiting.
+    async fn step(&mut self, mut current: Current, requests: Vec<LocalRequest>) -> bool {
+        let deps = &self.outage.deps;
+        let now = self.outage.monotonic();
+        match self.store {
+            Store::Up if now >= current.retry_at => {
+                _ = current.recovery.get_or_insert_with(|| Recovery::new(now))
+            }
+            Store::Down => current.recovery = None,
+            Store::Up | Store::Uncertain => {}
+        }
+        if current.recovery.is_some() {
+            return self.recover(current, requests).await;
+        }
+        deps.buffer.buffer_unprocessed(|journal| deps.incidents.consumed(journal)).await;
+        self.elect(&mut current).await;
+        let (mode, work) =
+            if current.is_leader { (Mode::Paging, Work::Paging) } else { (Mode::Standby, Work::Nothing) };
+        self.current.insert(current).local.round(mode, work, requests).await
+    }
+
+    async fn elect(&self, current: &mut Current) {
+        let deps = &self.outage.deps;
+        let now = self.outage.monotonic();
+        let peers = deps.buffer.peers().present();
+        // A server that is loading its state, or whose stage has stopped, would never join a healthy peer in time.
+        let is_left_to_peer =
+            |peer: &PeerStatus| peer.is_leader || (peer.has_database && self.store == Store::Uncertain);
+        if peers.iter().any(is_left_to_peer) {
+            current.page_from = now;
+        }
+        let is_loading = self.store == Store::Uncertain && deps.incidents.status.borrow().loading;
+        let is_due =
+            now >= current.page_from && !is_loading && *self.outage.surveyed_at.lock() >= current.began;
+        let was_leader = current.is_leader;
+        current.is_leader = (is_due || was_leader)
+            && election::should_page(
+                &self.status(Some(current)),
+                &peers,
+                now.saturating_sub(current.page_from),
+            );
+        if current.is_leader && !was_leader {
+            tracing::warn!("paging without the database");
+            self.publish_status(Some(current));
+            current.local.fetch(false).await;
+            current.local.take_over();
+        } else if was_leader && !current.is_leader {
+            tracing::info!("leaving paging to another server");
+        }
+    }
+
+    async fn recover(&mut self, mut current: Current, requests: Vec<LocalRequest>) -> bool {
+        let Some(mut recovery) = current.recovery.take() else { return false };
+        let outage = Arc::clone(&self.outage);
+        let elapsed = outage.monotonic().saturating_sub(recovery.began);
+        let work =
+            if current.is_leader && !recovery.has_begun_merging() { Work::Events } else { Work::Nothing };
+        current.local.round(Mode::Recovering, work, requests).await;
+
+        let is_waiting = (current.local.is_sending() && elapsed < SEND_WAIT)
+            || (!current.is_leader && outage.deps.buffer.peers().leader().is_some() && elapsed < LEADER_WAIT)
+            || *outage.surveyed_at.lock() < current.began;
+        let result = if is_waiting { Ok(false) } else { recovery.step(&outage).await };
+        match result {
+            Ok(true) => {
+                self.finish(&current, &recovery).await;
+                return false;
+            }
+            Ok(false) => current.recovery = Some(recovery),
+            Err(error) => {
+                tracing::warn!(%error, "cannot store what happened during the outage; will retry");
+                current.retry_at =
+                    outage.monotonic() + 4 * TICK + current.backoff.next_pause(&*outage.deps.env.ids);
+            }
+        }
+        self.current = Some(current);
+        !is_waiting
+    }
+
+    async fn finish(&self, current: &Current, recovery: &Recovery) {
+        let deps = &self.outage.deps;
+        self.publish_status(Some(current));
+        deps.buffer.note_disk_result(&current.local.checkpoints.remove().await);
+        deps.buffer.note_outage_ended(
+            Span { start: current.local.since, end: deps.env.clock.now() },
+            self.outage.changes.lock().pages_sent,
+        );
+        recovery.resume_stages(deps).await;
+        *self.outage.changes.lock() = Default::default();
+        tracing::info!("the database is back, and has what happened during the outage");
+    }
+
+    fn position(&self) -> u64 {
+        let deps = &self.outage.deps;
+        match deps.incidents.replica.borrow().next.0 {
+            0 => 0,
+            incidents => incidents + deps.notify.replica.borrow().next.0,
+        }
+    }
+
+    fn status(&self, current: Option<&Current>) -> PeerStatus {
+        let deps = &self.outage.deps;
+        let is_failing =
+            current.is_some_and(|current| current.recovery.is_none() && current.retry_at > current.began);
+        let is_running = !deps.stopping.is_cancelled();
+        PeerStatus {
+            node: deps.node.clone(),
+            process: deps.env.process,
+            has_database: is_running
+                && self.store == Store::Up
+                && !is_failing
+                && deps.buffer.peers().relay().is_none(),
+            is_candidate: is_running && deps.buffer.is_usable(),
+            is_leader: current.is_some_and(|current| current.is_leader),
+            position: current.map_or_else(|| self.position(), |current| current.local.position),
+        }
+    }
+
+    fn publish_status(&self, current: Option<&Current>) {
+        *self.outage.status.lock() = (self.status(current), self.outage.monotonic());
+    }
+}

@@ -1,0 +1,66 @@
+//! Decides which server pages during an outage. Each wait has a limit, because a duplicate page is better than none.
+
+use std::time::Duration;
+
+use pd_base::mutants::{self, Mutant};
+
+use crate::peers::PeerStatus;
+
+/// How long a server leaves the first move to a better candidate.
+const CANDIDATE_WAIT: Duration = Duration::from_secs(8);
+/// How long it tries to use the connection of a peer that has the database.
+const RELAY_WAIT: Duration = Duration::from_secs(30);
+
+/// Whether this server should page. `waited` is how long pages have been due without any server sending them.
+pub(super) fn should_page(own: &PeerStatus, peers: &[PeerStatus], waited: Duration) -> bool {
+    if !own.is_candidate || mutants::is(Mutant::EveryServerPages) {
+        return own.is_candidate;
+    }
+    let is_better = |peer: &PeerStatus| peer.rank() > own.rank();
+    if own.is_leader {
+        return !peers.iter().any(|peer| peer.is_leader && is_better(peer));
+    }
+    let must_wait_for = |peer: &PeerStatus| {
+        peer.is_leader
+            || (peer.has_database && waited < RELAY_WAIT)
+            || (peer.is_candidate && is_better(peer) && waited < CANDIDATE_WAIT)
+    };
+    !peers.iter().any(must_wait_for)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn server(description: &str) -> PeerStatus {
+        PeerStatus {
+            node: description[..1].to_owned(),
+            has_database: description.contains("healthy"),
+            is_candidate: !description.contains("stopping"),
+            is_leader: description.contains("paging"),
+            position: u64::from(!description.contains("restarted")),
+            ..PeerStatus::default()
+        }
+    }
+
+    #[test]
+    fn one_server_pages_unless_it_has_waited_too_long() {
+        for (own, peer, seconds, expected) in [
+            ("a", "b", 0, true),
+            ("b", "a", 0, false),
+            ("b", "a", 8, true),
+            ("b", "a restarted", 0, true),
+            ("b", "a stopping", 0, true),
+            ("a", "b paging", 99, false),
+            ("b paging", "a", 0, true),
+            ("b paging", "a paging", 0, false),
+            ("a paging", "b paging", 0, true),
+            ("a paging stopping", "b", 0, false),
+            ("a", "b healthy", 29, false),
+            ("a", "b healthy", 30, true),
+        ] {
+            let pages = should_page(&server(own), &[server(peer)], Duration::from_secs(seconds));
+            assert_eq!(pages, expected, "{own}, with {peer}, after {seconds} s");
+        }
+    }
+}

@@ -1,0 +1,317 @@
+//! Runs the pipeline on this server's local state. One round fetches the peers' changes, decides, saves the result,
+//! and only then confirms commands and sends messages.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::mutants::{self, Mutant};
+use pd_base::time::Timestamp;
+use pd_domain::decide::input::Input;
+use pd_domain::decide::outage::{Change, LocalState, Step};
+use pd_domain::incident::NotifyOutcome;
+use pd_domain::notify::Fact as NotifyFact;
+use pd_domain::notify::input::Input as NotifyInput;
+use pd_domain::span::Span;
+use pd_domain::user::Channel;
+use pd_wire::buffer::Mode;
+use uuid::Uuid;
+
+use super::Outage;
+use super::change_log::ChangeLog;
+use super::checkpoints::{Base, Checkpoints, Saved};
+use crate::buffer::{EVENTS_FORMAT, LocalRequest, LocalView};
+use crate::incidents::{quarantine_event, read_events};
+use crate::peers::{BufferedEntry, Cursors, Request, Response, SyncRequest};
+
+const SYNC_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long messages wait for the peers to learn about them.
+const SHARE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// No command is accepted beyond this many changes. The buffer's size limits the changes that events cause.
+const CHANGES_MAX: usize = 2_000_000;
+
+/// What a round does besides exchanging changes and deciding commands.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Work {
+    Nothing,
+    Events,
+    /// Decides events, fires timers and sends messages.
+    Paging,
+}
+
+pub(super) struct Local {
+    outage: Arc<Outage>,
+    pub(super) state: LocalState,
+    pub(super) since: Timestamp,
+    pub(super) position: u64,
+    pub(super) checkpoints: Checkpoints,
+    peers: BTreeMap<String, PeerProgress>,
+    has_shared_open_incidents: bool,
+    view_version: u64,
+}
+
+#[derive(Default)]
+struct PeerProgress {
+    version: Option<(Uuid, u64)>,
+    /// Changes from several responses. They are merged together, because their order matters.
+    received: Vec<Change>,
+}
+
+impl Local {
+    pub(super) fn begin(outage: &Arc<Outage>, base: &Base) -> Self {
+        Self::new(outage, base, Checkpoints::new(&outage.deps.buffer, Some(base.clone())))
+    }
+
+    pub(super) fn resume(outage: &Arc<Outage>, saved: Saved, checkpoints: Checkpoints) -> Self {
+        let mut local = Self::new(outage, &saved.base, checkpoints);
+        outage.changes.lock().pages_sent = saved.changes.pages_sent;
+        outage.deps.buffer.count_outage_pages(saved.changes.pages_sent);
+        local.merge(saved.changes.since(0, usize::MAX).0, saved.changes.cursors);
+        local.state.note_downtime(Span { start: saved.saved_at, end: local.now() });
+        local
+    }
+
+    fn new(outage: &Arc<Outage>, base: &Base, checkpoints: Checkpoints) -> Self {
+        let env = &outage.deps.env;
+        let now = env.clock.now();
+        *outage.changes.lock() = ChangeLog::new(env.ids.uuid(now));
+        let mut state = base.state.detach(&outage.deps.node, now, env.ids.random());
+        if base.position == 0 {
+            state.note_downtime(Span { start: base.since, end: now });
+        }
+        Self {
+            outage: Arc::clone(outage),
+            state,
+            since: base.since,
+            position: base.position,
+            checkpoints,
+            peers: BTreeMap::new(),
+            has_shared_open_incidents: false,
+            // Each server has its own range, so that a client cannot resume one server's stream on another.
+            view_version: (1 << 52) | (env.ids.random() >> 44 << 32),
+        }
+    }
+
+    /// Takes over paging.
+    pub(super) fn take_over(&mut self) {
+        let now = self.now();
+        self.apply(|state| state.resume_pages(now));
+        let deps = &self.outage.deps;
+        let running: Vec<_> =
+            deps.buffer.peers().present().iter().map(|peer| peer.process).chain([deps.env.process]).collect();
+        let abandoned = self.state.notify.open_claims().filter(|claim| !running.contains(&claim.process));
+        let failures: Vec<_> =
+            abandoned.map(|claim| NotifyInput::ProcessFailed { process: claim.process }).collect();
+        self.apply(|state| state.decide(&[], &failures, now, false));
+    }
+
+    /// Whether this process is waiting for the outcome of a message.
+    pub(super) fn is_sending(&self) -> bool {
+        self.state.notify.open_claims().any(|claim| claim.process == self.outage.deps.env.process)
+    }
+
+    /// Runs one round, and returns whether more work is likely to be waiting.
+    pub(super) async fn round(&mut self, mode: Mode, work: Work, requests: Vec<LocalRequest>) -> bool {
+        let outage = Arc::clone(&self.outage);
+        let deps = &outage.deps;
+        let version = outage.changes.lock().version();
+        let entries = self.fetch(work != Work::Nothing).await;
+        let is_incomplete = self.peers.values().any(|peer| !peer.received.is_empty());
+        // Until a peer's changes are complete, this server would repeat what that peer has done.
+        let is_paging = work == Work::Paging && !is_incomplete;
+        let (events, cursors) = self.parse(if is_incomplete { Vec::new() } else { entries });
+        let has_events = !events.is_empty();
+
+        self.record_outcomes();
+        // Events come first. They were accepted before these commands, so a resolve applies to them too.
+        let has_room = outage.changes.lock().len() < CHANGES_MAX;
+        let commands = requests.iter().filter_map(|request| request.command.clone()).filter(|_| has_room);
+        let inputs: Vec<_> =
+            events.into_iter().chain(commands.map(|command| Input::Command(Box::new(command)))).collect();
+        self.decide(&inputs, is_paging);
+        outage.changes.lock().advance(cursors);
+        let claims = if is_paging { self.claim() } else { Vec::new() };
+        self.share_open_incidents();
+
+        let saved = self.checkpoints.save(&outage.changes, deps.env.clock.now()).await;
+        deps.buffer.note_disk_result(&saved);
+        self.publish(mode);
+        if claims.iter().any(|fact| matches!(fact, NotifyFact::NotificationsClaimed { .. })) {
+            // A peer that takes over must know that these messages may have been sent.
+            deps.buffer.peers().call_all(|_| Request::Refresh, SHARE_TIMEOUT).await;
+        }
+        // Page even if the disk has failed. A restart may then repeat the page.
+        deps.dispatcher.send_claims(&claims, &self.state.notify, |_| true);
+        for LocalRequest { command, reply } in requests {
+            let result = command.and_then(|command| self.state.incidents.command_results.get(&command.id));
+            if let Some(result) = result.filter(|_| saved.is_ok()) {
+                let _ = reply.send(result.clone());
+            }
+        }
+        has_events || is_incomplete || outage.changes.lock().version() != version
+    }
+
+    /// Shows the local state to requests and to the dispatcher, and keeps the stages from working.
+    pub(super) fn publish(&mut self, mode: Mode) {
+        let deps = &self.outage.deps;
+        let peer = deps.buffer.peers().leader().map(|leader| leader.process);
+        if let Some(leader) = (mode == Mode::Paging).then_some(deps.env.process).or(peer) {
+            self.state.assign_polls(leader, deps.env.clock.now());
+        }
+        deps.notify.hold(Arc::clone(&self.state.notify));
+        let state = Arc::clone(&self.state.incidents);
+        if deps.buffer.local().is_none_or(|view| view.mode != mode || !Arc::ptr_eq(&view.state, &state)) {
+            self.view_version += 1;
+            let view =
+                LocalView { mode, state: Arc::clone(&state), version: self.view_version, since: self.since };
+            deps.buffer.set_local(Some(view));
+            deps.incidents.hold(state);
+        }
+    }
+
+    /// Merges the peers' changes, and returns the events that are waiting on any server if `wants_events` is set.
+    pub(super) async fn fetch(&mut self, wants_events: bool) -> Vec<BufferedEntry> {
+        let buffer = self.outage.deps.buffer.clone();
+        let events_from = wants_events.then(|| self.outage.changes.lock().cursors.clone());
+        let mut entries = Vec::new();
+        if let Some(cursors) = &events_from {
+            match buffer.undecided(cursors).await {
+                Ok(own) => entries = own,
+                Err(error) => buffer.note_disk_result(&Err(error)),
+            }
+        }
+        let request = |node: &str| {
+            let since = self.peers.get(node).and_then(|peer| peer.version);
+            Request::Sync(SyncRequest {
+                since,
+                events_from: events_from.clone(),
+                needs_open_incidents: self.position == 0,
+            })
+        };
+        let responses = buffer.peers().call_all(request, SYNC_TIMEOUT).await;
+        let mut responded = BTreeSet::new();
+        for response in responses {
+            let Response::Sync(response) = response else { continue };
+            entries.extend(response.events);
+            responded.insert(response.status.node.clone());
+            let peer = self.peers.entry(response.status.node).or_default();
+            peer.version = Some(response.version);
+            peer.received.extend(response.changes);
+            if let Some(cursors) = response.cursors {
+                let changes = std::mem::take(&mut peer.received);
+                if !mutants::is(Mutant::PeerChangesIgnored) {
+                    self.merge(changes, cursors);
+                }
+            }
+        }
+        // Start over with a peer that disappeared halfway, so that paging does not wait for it.
+        self.peers.retain(|node, peer| peer.received.is_empty() || responded.contains(node));
+        entries
+    }
+
+    fn merge(&mut self, mut changes: Vec<Change>, cursors: Cursors) {
+        Change::sort(&mut changes);
+        let now = self.now();
+        for change in &changes {
+            self.apply(|state| state.merge(change, now));
+        }
+        self.outage.changes.lock().advance(cursors);
+    }
+
+    /// Returns the undecided events in order of arrival, and the cursors after them.
+    fn parse(&self, entries: Vec<BufferedEntry>) -> (Vec<Input>, Cursors) {
+        let mut cursors = self.outage.changes.lock().cursors.clone();
+        let mut latest = BTreeMap::new();
+        let mut events = Vec::new();
+        for BufferedEntry { log, seq, entry, stored_at } in entries {
+            let cursor = cursors.entry(log).or_default();
+            let is_decided = seq < *cursor
+                || stored_at
+                    .is_some_and(|(journal, seq)| self.outage.deps.incidents.consumed(&journal) > seq);
+            *cursor = seq.next().max(*cursor);
+            if is_decided || entry.format != EVENTS_FORMAT {
+                continue;
+            }
+            for event in read_events(log, seq, &entry) {
+                // A server's own order holds even if its clock is set back.
+                let at = latest.entry(log).or_insert(event.accepted_at);
+                *at = event.accepted_at.max(*at);
+                events.extend(event.input.filter(|input| !is_alert_update(input)).map(|input| (*at, input)));
+            }
+        }
+        events.sort_by_key(|(at, _)| *at);
+        (events.into_iter().map(|(_, input)| input).collect(), cursors)
+    }
+
+    fn record_outcomes(&mut self) {
+        // Newest first, because the list may also have the outcomes of a message's earlier attempts.
+        let outcomes: Vec<_> = self.outage.outcomes.lock().drain(..).rev().collect();
+        if outcomes.is_empty() {
+            return;
+        }
+        let now = self.now();
+        let facts = self.apply(|state| state.decide(&[], &outcomes, now, false)).unwrap_or_default();
+        let is_sent_page = |fact: &&NotifyFact| {
+            matches!(fact, NotifyFact::NotificationEnded { outcome: NotifyOutcome::Sent { .. }, informs: false, channel, .. }
+                if *channel != Channel::Subscription)
+        };
+        let sent = facts.iter().filter(is_sent_page).count() as u64;
+        self.outage.changes.lock().pages_sent += sent;
+        self.outage.deps.buffer.count_outage_pages(sent);
+    }
+
+    fn decide(&mut self, inputs: &[Input], is_paging: bool) {
+        let now = self.now();
+        if (inputs.is_empty() && !is_paging)
+            || self.apply(|state| state.decide(inputs, &[], now, is_paging)).is_some()
+        {
+            return;
+        }
+        // One input that makes the rules panic must not block the others.
+        for input in inputs {
+            if self.apply(|state| state.decide(std::slice::from_ref(input), &[], now, false)).is_none()
+                && let Input::Event(event) = input
+            {
+                let poison = Input::Poison(quarantine_event(event, "processing panicked".into()));
+                self.apply(|state| state.decide(&[poison], &[], now, false));
+            }
+        }
+    }
+
+    fn claim(&mut self) -> Vec<NotifyFact> {
+        let now = self.now();
+        let offers: Vec<NotifyInput> = self.outage.deps.dispatcher.offers(
+            &self.state.notify,
+            Channel::ALL.iter().copied(),
+            BTreeSet::new(),
+        );
+        self.apply(|state| state.decide(&[], &offers, now, true)).unwrap_or_default()
+    }
+
+    fn share_open_incidents(&mut self) {
+        let mut log = self.outage.changes.lock();
+        if log.shares_open_incidents && !std::mem::replace(&mut self.has_shared_open_incidents, true) {
+            let open = self.state.incidents.incidents.values().filter(|incident| incident.is_open());
+            log.extend(open.filter_map(|incident| self.state.copy_of(incident.number)));
+        }
+    }
+
+    /// Runs the rules, and returns the notify stage's facts. If the rules panic, nothing changes.
+    fn apply(&mut self, decide: impl FnOnce(&LocalState) -> Step) -> Option<Vec<NotifyFact>> {
+        let step = catch_unwind(AssertUnwindSafe(|| decide(&self.state))).ok()?;
+        self.state = step.state;
+        self.outage.changes.lock().extend(step.changes);
+        Some(step.notify_facts)
+    }
+
+    fn now(&self) -> Timestamp {
+        self.outage.deps.env.clock.now()
+    }
+}
+
+/// Whether the input edits an alert through the Opsgenie API. The replay could not tell that it has been applied.
+fn is_alert_update(input: &Input) -> bool {
+    matches!(input, Input::Event(event) if event.options.as_ref().is_some_and(|options| options.update.is_some()))
+}

@@ -1,0 +1,70 @@
+//! Responds to calls from other servers.
+
+use std::time::Duration;
+
+use pd_base::clock::within;
+use pd_store::journal::{Error, FailureKind, JournalName};
+
+use super::Outage;
+use crate::buffer::APPEND_TIMEOUT;
+use crate::peers::{PeerStatus, Request, Response, StoreCall, StoreResult, SyncRequest, SyncResponse};
+
+const CHANGES_PER_RESPONSE: usize = 500;
+/// If the controller has been silent for this long, as on a hanging disk, the peers must not rely on this server.
+const STALLED_AFTER: Duration = Duration::from_secs(15);
+
+impl Outage {
+    /// Responds to a peer. The caller must have authenticated the request.
+    pub async fn respond(&self, request: Request) -> Response {
+        let buffer = &self.deps.buffer;
+        match request {
+            Request::Hello { node, url } => {
+                buffer.peers().add(&node, &url);
+                Response::Status(self.status())
+            }
+            Request::Refresh => {
+                buffer.refresh().await;
+                Response::Status(self.status())
+            }
+            Request::Sync(request) => Response::Sync(Box::new(self.sync(request).await)),
+            Request::Command(command) => Response::Command(buffer.execute_here(*command).await),
+            Request::Entry { log, seq } => Response::Entry(buffer.own_entry(log, seq).await),
+            Request::Store(journal, call) => Response::Store(self.relay(&journal, call).await),
+        }
+    }
+
+    async fn relay(&self, journal: &JournalName, call: StoreCall) -> Result<StoreResult, Error> {
+        let direct = &self.deps.direct;
+        let is_append = matches!(call, StoreCall::Append(..));
+        let result = within(&*direct.clock, APPEND_TIMEOUT, call.run(&*direct.store(journal), journal)).await;
+        let result = result.unwrap_or_else(|| Err(Error::unavailable("timed out", FailureKind::Unknown)));
+        if is_append && matches!(result, Err(Error::Unavailable { .. } | Error::NoSpace { .. })) {
+            self.deps.buffer.note_failed_write();
+        }
+        result
+    }
+
+    fn status(&self) -> PeerStatus {
+        let (status, confirmed_at) = self.status.lock().clone();
+        if self.monotonic() > confirmed_at + STALLED_AFTER {
+            return PeerStatus { node: status.node, ..PeerStatus::default() };
+        }
+        status
+    }
+
+    async fn sync(&self, request: SyncRequest) -> SyncResponse {
+        let buffer = &self.deps.buffer;
+        // Once this server has the store again, it replays its events itself.
+        let events = match request.events_from.filter(|_| buffer.local().is_some()) {
+            Some(cursors) => buffer.undecided(&cursors).await.unwrap_or_default(),
+            None => Vec::new(),
+        };
+        let status = self.status();
+        let mut log = self.changes.lock();
+        log.shares_open_incidents |= request.needs_open_incidents;
+        let since = request.since.filter(|(id, _)| *id == log.id).map_or(0, |(_, version)| version);
+        let (changes, version) = log.since(since, CHANGES_PER_RESPONSE);
+        let cursors = (version == log.version()).then(|| log.cursors.clone());
+        SyncResponse { status, version: (log.id, version), changes, cursors, events }
+    }
+}

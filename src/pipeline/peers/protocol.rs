@@ -1,0 +1,109 @@
+//! The calls between servers. Two releases exchange them during a rolling upgrade, so only add to them.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use pd_domain::command::{Command, CommandResult};
+use pd_domain::decide::outage::Change;
+use pd_store::journal::{Entry, Error, JournalName, Seq};
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use super::{StoreCall, StoreResult};
+
+/// For each server's buffer log, the first entry that has not been decided during the outage.
+pub type Cursors = BTreeMap<Uuid, Seq>;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Request {
+    /// Introduces the caller, and asks for the peer's status.
+    Hello {
+        node: String,
+        url: String,
+    },
+    Sync(SyncRequest),
+    /// Asks the peer to fetch the latest changes before it responds.
+    Refresh,
+    /// Asks the peer to decide a command on its local state.
+    Command(Box<Command>),
+    /// Asks for an entry of the peer's buffer, to show an event's details.
+    Entry {
+        log: Uuid,
+        seq: Seq,
+    },
+    /// Asks the peer to access the database on the caller's behalf.
+    Store(JournalName, StoreCall),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Response {
+    Status(PeerStatus),
+    Sync(Box<SyncResponse>),
+    Command(Option<CommandResult>),
+    Entry(Option<Entry>),
+    Store(Result<StoreResult, Error>),
+}
+
+impl Response {
+    pub(super) fn status(&self) -> Option<&PeerStatus> {
+        match self {
+            Self::Status(status) => Some(status),
+            Self::Sync(sync) => Some(&sync.status),
+            Self::Command(_) | Self::Entry(_) | Self::Store(_) => None,
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct PeerStatus {
+    pub node: String,
+    pub process: Uuid,
+    /// Whether the server reaches the database directly.
+    pub has_database: bool,
+    /// Whether the server could page without the database.
+    pub is_candidate: bool,
+    /// Whether the server is paging without the database, or is handing that work back.
+    pub is_leader: bool,
+    /// The number of journal entries in its last known state, or 0 if it has only the configuration.
+    pub position: u64,
+}
+
+impl PeerStatus {
+    /// The candidate with the highest rank pages. That is the one that knows most.
+    pub(crate) fn rank(&self) -> (u64, Reverse<String>) {
+        (self.position, Reverse(self.node.clone()))
+    }
+}
+
+/// Asks what the peer has done and received during an outage.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct SyncRequest {
+    /// The `version` of the previous response.
+    pub since: Option<(Uuid, u64)>,
+    /// Set if the caller is paging, and therefore needs the peer's events.
+    pub events_from: Option<Cursors>,
+    /// Whether the caller was started during the outage, and lacks the incidents from before it.
+    pub needs_open_incidents: bool,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct SyncResponse {
+    pub status: PeerStatus,
+    pub version: (Uuid, u64),
+    pub changes: Vec<Change>,
+    /// The events that the changes account for, or `None` if more changes follow.
+    pub cursors: Option<Cursors>,
+    pub events: Vec<BufferedEntry>,
+}
+
+/// An entry of a buffer log.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct BufferedEntry {
+    pub log: Uuid,
+    pub seq: Seq,
+    pub entry: Entry,
+    /// Where the database may have stored the same events.
+    pub stored_at: Option<(JournalName, Seq)>,
+}

@@ -1,0 +1,203 @@
+//! What responders receive and can do while the database is down.
+
+use std::time::Duration;
+
+use pd_kit::database_outage::wait_for_recovery;
+use pd_kit::mocks::twilio;
+use pd_kit::office::{assert_contains_all, link};
+use pd_kit::postgres::Server;
+use pd_kit::rig::Rig;
+use pd_kit::rig::browser::{Browser, Page};
+use pd_kit::rig::paging::{ANN, entries, incident, user};
+use pd_kit::rig::screen::Screen;
+use serde_json::Value;
+
+use super::{BUFFER, Setup};
+use crate::{TIMEOUT, open_incident};
+
+/// Returns the type, author and time of each action in an incident's timeline.
+fn actions(rig: &Rig, number: u64) -> Vec<[Value; 3]> {
+    let kinds = ["acknowledge", "snooze", "escalate", "annotate", "resolve"];
+    let entries = kinds.into_iter().flat_map(|kind| entries(rig, number, kind));
+    entries
+        .map(|entry| [&entry["type"], &entry["agent"]["summary"], &entry["created_at"]].map(Value::clone))
+        .collect()
+}
+
+fn acknowledge_by_link(url: &str) {
+    let mut browser = new_browser();
+    let page = browser.open(url);
+    let mut page = browser.press(&page, "Acknowledge", &[]);
+    if page.text().contains("Tap again to confirm") {
+        page = browser.press(&page, "", &[]);
+    }
+    page.shows(200, &["acknowledged by you"]);
+}
+
+fn new_browser() -> Browser {
+    Browser { headers: "accept: text/html\r\n".to_owned(), ..Browser::default() }
+}
+
+#[test]
+fn actions_from_every_client_take_effect_and_are_kept_after_recovery() {
+    let database = Server::start();
+    let setup = Setup::new(database.new_url(), BUFFER);
+    let rig = &setup.rig;
+    setup.run(
+        "pd user create 'Eve <eve@example.org>'; pd policy create both dana eve
+        pd service set default --policy both",
+    );
+    let mut browser = setup.sign_in("dana");
+
+    database.crash();
+    let by_link = setup.open_buffered("link");
+    acknowledge_by_link(&link(&setup.wait_for_email("disk of link").text(), "/a/"));
+
+    let by_tui = setup.open_buffered("tui");
+    let screen = Screen::run_pd(rig, 120, 30, &["tui"], &[]);
+    screen.wait_for_text("disk of tui");
+    screen.wait_for_text("The database is unavailable");
+    screen.type_keys("ga");
+    screen.wait_for_text(&format!("acknowledged #{by_tui}"));
+
+    let by_app = setup.open_buffered("app");
+    let page = browser.open(&format!("{}/app/incidents/{by_app}", rig.url()));
+    let page = browser.press(&page, "Acknowledge", &[]);
+    browser.press(&page, "Save note", &[("text", "rotating logs")]).shows(200, &["rotating logs"]);
+
+    let by_cli = setup.open_buffered("cli");
+    setup.run(&format!("pd escalate {by_cli}"));
+    rig.wait_until("level 2 is paged", TIMEOUT, || {
+        setup.emails("disk of cli").iter().any(|email| email.to == ["eve@example.org"])
+    });
+    setup.run(&format!(
+        "pd ack {by_cli}; pd snooze {by_cli} 1h; pd note {by_cli} 'disk added'; pd resolve {by_cli}"
+    ));
+
+    assert_contains_all(
+        &setup.try_run("pd team create storage || echo failed"),
+        &[
+            "the database is unavailable, so you can respond to incidents but cannot make this change",
+            "failed",
+        ],
+    );
+    let numbers = [by_link, by_tui, by_app, by_cli];
+    let statuses = || numbers.map(|number| incident(rig, number)["status"].take());
+    let expected = ["acknowledged", "acknowledged", "acknowledged", "resolved"];
+    assert_eq!(statuses(), expected);
+    let during = numbers.map(|number| actions(rig, number));
+    assert_eq!(during.each_ref().map(Vec::len), [1, 1, 2, 5], "{during:?}");
+    assert_eq!(during.each_ref().map(|actions| actions[0][1].clone()), ["Dana", "ann", "Dana", "ann"]);
+
+    database.up();
+    wait_for_recovery(rig);
+    assert_eq!(statuses(), expected);
+    assert_eq!(numbers.map(|number| actions(rig, number)), during);
+    assert!(!setup.run("pd team list").contains("storage"));
+    // The TUI was open throughout, and follows the database again.
+    open_incident(rig, "afterward");
+    screen.wait_for_text("disk of afterward");
+}
+
+#[test]
+fn sms_reply_acknowledges_the_latest_page_during_and_after_an_outage() {
+    let database = Server::start();
+    let twilio = twilio::Server::start();
+    let token = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(token.path(), twilio::TOKEN).unwrap();
+    let provider = twilio.config(&token.path().display().to_string());
+    // Without a public URL, the server polls Twilio for replies.
+    let setup = Setup::new(database.new_url(), &format!("{BUFFER}{provider}"));
+    let rig = &setup.rig;
+    user(rig, "ann", &[("sms", ANN, 0)]);
+    // A service's first page is not delayed for bundling.
+    setup.run(
+        "pd policy create texts ann@example.com
+        for name in earlier first second; do
+            pd service create $name --policy texts; pd integration add $name events
+        done",
+    );
+    let page = |name: &str| {
+        setup.run(&format!("pd trigger '{name} is down' --service {name} --dedup-key {name} --no-spool"));
+        let number = setup.wait_for_incident(name);
+        rig.wait_until("the SMS is sent", TIMEOUT, || !entries(rig, number, "notify").is_empty());
+        number
+    };
+    let acknowledge = |number: u64| {
+        // Twilio's timestamps have one-second resolution, and the reply must be later than the page.
+        std::thread::sleep(Duration::from_secs(1));
+        twilio.receive(ANN, "4");
+        rig.wait_until(&format!("#{number} is acknowledged"), TIMEOUT, || {
+            incident(rig, number)["status"] == "acknowledged"
+        });
+    };
+    let earlier = page("earlier");
+
+    database.crash();
+    let first = page("first");
+    acknowledge(first);
+    let second = page("second");
+
+    database.up();
+    wait_for_recovery(rig);
+    assert_eq!(incident(rig, second)["status"], "triggered");
+    acknowledge(second);
+    assert_eq!([earlier, first, second].map(|number| entries(rig, number, "acknowledge").len()), [0, 1, 1]);
+    let sent = twilio.sent_to(ANN);
+    assert_eq!(sent.iter().filter(|sms| sms.get("Body").contains("Reply 4")).count(), 3, "{sent:?}");
+}
+
+#[test]
+fn links_work_and_sign_in_is_readable_after_a_restart_during_an_outage() {
+    let database = Server::start();
+    let mut setup = Setup::new(database.new_url(), BUFFER);
+    let mut signed_in = setup.sign_in("dana");
+    let sign_in_link = setup.run("pd user login dana --jq .url");
+    open_incident(&setup.rig, "db1");
+    let reply_link = link(&setup.wait_for_email("disk of db1").text(), "/a/");
+    let assert_readable = |page: &Page| {
+        assert!(page.html.contains("<html"), "{page:?}");
+        assert!(!page.html.contains(&database.address.to_string()), "{}", page.text());
+    };
+
+    database.crash();
+    setup.open_buffered("db2");
+    setup.rig.restart_without_database();
+    let mut browser = new_browser();
+    assert_readable(&browser.open(&reply_link));
+    setup.wait_for_output("pd status", "one is paging without it");
+    acknowledge_by_link(&reply_link);
+    signed_in.open(&format!("{}/app/", setup.rig.url())).shows(200, &["disk of db1", "disk of db2"]);
+
+    let page = browser.open(&format!("{}/login", setup.rig.url()));
+    assert_readable(&browser.press(&page, "Send code by email", &[("email", "dana@example.org")]));
+    let page = browser.open(sign_in_link.trim());
+    assert_readable(browser.press(&page, "Sign in", &[]).shows(503, &["database"]));
+}
+
+#[test]
+fn heartbeat_missed_during_an_outage_pages_and_posts_to_the_team_channel() {
+    let database = Server::start();
+    let setup = Setup::new(database.new_url(), BUFFER);
+    setup.run("pd channel create room email room@example.org; pd policy level set ops 1 --channel room");
+    let key = setup.run("pd heartbeat create collector --service default --period 10s --grace 1s --jq .key");
+    let ping = || setup.rig.request("POST", &format!("/heartbeat/{}", key.trim()), None).unwrap().status;
+    let recipients = || {
+        let mut recipients: Vec<_> =
+            setup.emails("collector").into_iter().flat_map(|email| email.to).collect();
+        recipients.sort();
+        recipients
+    };
+
+    database.crash();
+    assert_eq!(ping(), 200);
+    setup.rig.wait_until("both messages arrive", TIMEOUT, || recipients().len() >= 2);
+
+    database.up();
+    wait_for_recovery(&setup.rig);
+    setup.wait_for_later_page();
+    assert_eq!(recipients(), ["dana@example.org", "room@example.org"]);
+    let open = || crate::triggered(&setup.rig).matches("collector").count();
+    assert_eq!(open(), 1, "replaying the earlier ping must not resolve the incident");
+    setup.rig.wait_until("a new ping resolves the incident", TIMEOUT, || ping() == 200 && open() == 0);
+}

@@ -1,0 +1,82 @@
+//! Servers that cooperate while some or all of them cannot reach the database.
+
+use pd_kit::database_outage::{Servers, Timing, Variant, on_postgres, wait_for_recovery};
+use pd_kit::mocks::proxy::Front;
+use pd_kit::mocks::twilio;
+use pd_kit::office::assert_contains_all;
+use pd_kit::postgres::shared;
+use pd_kit::rig::Rig;
+use pd_kit::rig::http::Connection;
+use pd_kit::rig::paging::{entries, incident, open_and_page, user};
+
+use super::{BUFFER, Setup};
+use crate::outages::join;
+use crate::{TIMEOUT, configuration};
+
+/// The variants mostly wait for timers, so they share one test thread.
+#[test]
+fn three_servers_page_escalate_and_take_responses_through_an_outage() {
+    for report in on_postgres(&Variant::ALL, Timing::SHORT) {
+        report.assert_guarantees();
+    }
+}
+
+#[test]
+fn sms_replies_count_through_a_server_that_is_cut_off_alone() {
+    let twilio = twilio::Server::start();
+    let link = Front::start();
+    let mut servers = Servers::on_postgres(shared(), &link);
+    let provider = twilio.config(&servers.rigs[0].secret_file("twilio", twilio::TOKEN));
+    servers.start(&format!("{provider}callbacks = true"));
+    let [cut_off, healthy, _] = &servers.rigs;
+    let responders = [1, 2, 3, 4].map(|index| {
+        let name = format!("user{index}");
+        let phone = format!("+491701234567{index}");
+        user(healthy, &name, &[("sms", &phone, 0)]);
+        (open_and_page(healthy, &name), name, phone)
+    });
+
+    link.cut();
+    // The first and the last reply reach the server that is cut off. Twilio does not retry them.
+    for (number, name, phone) in &responders {
+        let (status, twiml) = twilio::post_inbound_sms(&servers.url(), name, phone, "4", twilio::TOKEN);
+        assert_eq!(status, 200, "{name}: {twiml}\n{}", cut_off.output());
+        assert_contains_all(&twiml, &[&format!("#{number} "), "acknowledged by you"]);
+        healthy.wait_until("the reply counts on a healthy server", TIMEOUT, || {
+            incident(healthy, *number)["status"] == "acknowledged"
+        });
+    }
+    cut_off.wait_until("the status names the relay", TIMEOUT, || {
+        let status = String::from_utf8(cut_off.pd(&["status"]).stdout).unwrap();
+        status.contains("one cannot reach the database directly, and is working through")
+    });
+
+    link.forward_to(&shared().origin());
+    wait_for_recovery(cut_off);
+    for (number, name, phone) in &responders {
+        assert_eq!(entries(cut_off, *number, "acknowledge").len(), 1, "{name}");
+        assert_eq!(twilio.sent_to(phone).len(), 1, "{name}");
+    }
+}
+
+#[test]
+fn peer_endpoint_rejects_calls_without_the_installation_key() {
+    let setup = Setup::new(shared().new_url(), BUFFER);
+    let context = setup.rig.context();
+    let admin_token = format!("authorization: Token token={}\r\n", context.token);
+    for headers in ["", "pd-peer-call: not-sealed\r\n", &admin_token] {
+        let mut connection = Connection::open(&context.address).unwrap();
+        let response = connection.request_with("POST", "/peer", headers, Some(br#""refresh""#)).unwrap();
+        assert_eq!(response.status, 401, "{headers}{response}");
+    }
+
+    // A wrong `peer_url` sends well-formed calls to a server of another installation.
+    let other = Setup::new(shared().new_url(), BUFFER);
+    let store = configuration(&setup.url);
+    let mut second = Rig::prepare(&format!("node = 'two'\n{store}{BUFFER}peer_url = '{}'", other.rig.url()));
+    join(&mut second, &setup.rig);
+    setup.rig.wait_until("the status reports the rejection", TIMEOUT, || {
+        let status = setup.try_run("pd status");
+        status.contains("cannot reach two") && status.contains("it has a different key")
+    });
+}
