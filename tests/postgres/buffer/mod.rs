@@ -1,6 +1,7 @@
 //! The outage buffer on a real database: what clients, responders and operators see before, during and after an outage.
 
 mod providers;
+mod released;
 mod responders;
 mod several_servers;
 
