@@ -4,12 +4,15 @@ use std::fs;
 
 use pd_domain::format::NEWEST;
 use pd_kit::conformance::stores::entry;
+use pd_kit::database_outage::buffer_status;
 use pd_kit::mocks::http;
 use pd_kit::postgres::{Server, shared};
 use pd_kit::rig::Rig;
 use pd_store::journal::{AppendResult, Entry, JournalName};
+use pd_wire::buffer::Mode;
 use serde_json::json;
 
+use super::outages::join;
 use super::{TIMEOUT, configuration, journals, open, open_incident, triggered};
 
 const ROLLOUT: &str = "/health?check=rollout";
@@ -138,6 +141,36 @@ fn rollout_check_fails_for_a_wrong_role_but_passes_during_an_outage() {
     wait_for_status(&rig, ROLLOUT, 200);
     let response = rig.trigger("buffered");
     assert_eq!((response.status, response.header("pd-buffered")), (202, "true"));
+}
+
+#[test]
+fn rollout_check_fails_for_a_wrong_role_even_if_a_peer_relays() {
+    let config = with_buffer(&shared().new_url());
+    let healthy = start(&config);
+    let config = config.replace("'one'", "'two'");
+    let mut rig = Rig::prepare(&config);
+    rig.set_env("PD_REVISION", "1");
+    join(&mut rig, &healthy);
+    rig.keep_address();
+    wait_for_status(&rig, ROLLOUT, 200);
+    wait_until_saved(&rig);
+    rig.wait_until("the server reaches its peer", TIMEOUT, || {
+        buffer_status(&rig).is_some_and(|buffer| buffer.reachable_peers == ["one"])
+    });
+
+    rig.set_env("PD_REVISION", "2");
+    rig.configure(&config.replace("pd@", "typo@"));
+    rig.restart_without_database();
+    rig.wait_until("the server works through its peer", TIMEOUT, || {
+        assert_eq!(rig.get(ROLLOUT).status, 503);
+        buffer_status(&rig).is_some_and(|buffer| buffer.mode == Mode::Relayed)
+    });
+    assert_eq!(rig.trigger("relayed").status, 202);
+    rig.wait_until("both servers list the incident", TIMEOUT, || {
+        assert_eq!(rig.get(ROLLOUT).status, 503);
+        [&healthy, &rig].iter().all(|server| triggered(server).contains("disk of relayed"))
+    });
+    assert_eq!(rig.get(ROLLOUT).status, 503);
 }
 
 #[test]
