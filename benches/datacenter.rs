@@ -9,6 +9,9 @@
 //! - `--store postgres` runs two servers on three Patroni nodes instead. It kills a server, performs a switchover,
 //!   and then kills the primary's node.
 //! - `--buffer` enables the outage buffer.
+//! - `--outage [VARIANT…]` instead takes the database away from three servers for five minutes (`--seconds`), while
+//!   alerts escalate and a responder acts. It works on both stores, and with `--profile dev`. `--short` uses the
+//!   tests' timing.
 //!
 //! The exit code is 1 if anything was lost or duplicated or a bound was exceeded, and 2 if a scenario is unknown.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
@@ -17,6 +20,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use pd_kit::cluster::{Cluster, Speed};
+use pd_kit::database_outage::{self, Timing, Variant};
 use pd_kit::datacenter::{Failure, Figures, Installation, Pace, drill, on_postgres, run, warm_up};
 use pd_kit::postgres::Patroni;
 
@@ -26,19 +30,26 @@ const WARM_UP_ROUND: Duration = Duration::from_secs(10);
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).filter(|argument| argument != "--bench").collect();
-    let failures = match named_scenarios(&arguments) {
-        Ok(failures) => failures,
-        Err(unknown) => {
-            let known = Failure::ALL.map(Failure::name).join(", ");
-            println!("unknown scenario `{unknown}`: use {known}");
-            return ExitCode::from(2);
-        }
-    };
     let number = |name: &str, default: u32| {
         let at = arguments.iter().position(|argument| argument == name);
         at.and_then(|at| arguments.get(at + 1)?.parse().ok()).unwrap_or(default)
     };
     let seconds = |name: &str, default: u32| Duration::from_secs(number(name, default).into());
+    let has_flag = |name: &str| arguments.iter().any(|argument| argument == name);
+    let is_postgres = arguments.windows(2).any(|pair| pair == ["--store", "postgres"]);
+    if has_flag("--outage") {
+        let Some(variants) = named_scenarios(&arguments, &Variant::ALL, Variant::name) else {
+            return ExitCode::from(2);
+        };
+        let mut timing = if has_flag("--short") { Timing::SHORT } else { Timing::FULL };
+        if has_flag("--seconds") {
+            timing.outage = seconds("--seconds", 0);
+        }
+        return outage(variants, timing, is_postgres);
+    }
+    let Some(failures) = named_scenarios(&arguments, &Failure::ALL, Failure::name) else {
+        return ExitCode::from(2);
+    };
     let pace = Pace {
         clients: SOURCES,
         pause: Duration::from_secs(SOURCES as u64) / number("--rate", 40).max(1),
@@ -48,21 +59,11 @@ fn main() -> ExitCode {
         after: Duration::from_secs(10),
         needs_sole_worker: true,
     };
-    let config = if arguments.iter().any(|argument| argument == "--buffer") {
-        "[buffer]\nenabled = true\n"
-    } else {
-        ""
-    };
-    if arguments.windows(2).any(|pair| pair == ["--store", "postgres"]) {
+    let config = if has_flag("--buffer") { "[buffer]\nenabled = true\n" } else { "" };
+    if is_postgres {
         return on_patroni(&pace, config);
     }
-    let cluster = match Cluster::start(Speed::Work) {
-        Ok(cluster) => cluster,
-        Err(missing) => {
-            println!("not run: {missing}");
-            return ExitCode::FAILURE;
-        }
-    };
+    let Some(cluster) = start_cluster(Speed::Work) else { return ExitCode::FAILURE };
     // Warm up first. Otherwise the first scenario would also measure JIT compilation on the Cassandra nodes.
     warm_up(&cluster, WARM_UP_ROUND);
     let mut installation = Installation::start_configured(&cluster, config);
@@ -78,6 +79,35 @@ fn main() -> ExitCode {
         passed &= report(&run(&cluster, &mut installation, failure, &pace), &installation);
     }
     if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+fn start_cluster(speed: Speed) -> Option<Cluster> {
+    Cluster::start(speed).inspect_err(|missing| println!("not run: {missing}")).ok()
+}
+
+fn outage(mut variants: Vec<Variant>, timing: Timing, is_postgres: bool) -> ExitCode {
+    let reports = if is_postgres {
+        database_outage::on_postgres(&variants, timing)
+    } else {
+        let Some(cluster) = start_cluster(Speed::Start) else { return ExitCode::FAILURE };
+        if variants.contains(&Variant::OneCutOff) && !cluster.can_partition() {
+            println!("{}: not run: network namespaces need root and iproute2", Variant::OneCutOff.name());
+            variants.retain(|variant| *variant != Variant::OneCutOff);
+        }
+        database_outage::on_cassandra(&cluster, &variants, timing)
+    };
+    for report in &reports {
+        println!("{report}");
+        report.violations().iter().for_each(|violation| println!("BROKEN: {violation}"));
+        if std::env::var_os("PD_BENCH_LOGS").is_some() {
+            println!("{}", report.server_output);
+        }
+    }
+    if reports.iter().all(|report| report.violations().is_empty()) {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    }
 }
 
 /// Prints the results, and returns whether all SLOs and bounds were met.
@@ -125,19 +155,24 @@ fn drills(installation: &Installation, seconds: u32) -> ExitCode {
     if all_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Returns the scenarios named in the arguments, or all scenarios if none is named.
-fn named_scenarios(arguments: &[String]) -> Result<Vec<Failure>, &str> {
+/// Returns the scenarios named in the arguments, or all scenarios if none is named. If a name is unknown, prints an
+/// error and returns `None`.
+fn named_scenarios<T: Copy>(arguments: &[String], all: &[T], name: fn(T) -> &'static str) -> Option<Vec<T>> {
     let mut requested = Vec::new();
     let mut words = arguments.iter();
     while let Some(word) = words.next() {
         if word.starts_with("--") {
-            if word != "--buffer" {
+            if !["--buffer", "--outage", "--short"].contains(&word.as_str()) {
                 words.next();
             }
             continue;
         }
-        let found = Failure::ALL.into_iter().find(|failure| failure.name() == word);
-        requested.push(found.ok_or(word.as_str())?);
+        let Some(found) = all.iter().find(|scenario| name(**scenario) == word) else {
+            let known: Vec<_> = all.iter().copied().map(name).collect();
+            println!("unknown scenario `{word}`: use {}", known.join(", "));
+            return None;
+        };
+        requested.push(*found);
     }
-    Ok(if requested.is_empty() { Failure::ALL.to_vec() } else { requested })
+    Some(if requested.is_empty() { all.to_vec() } else { requested })
 }

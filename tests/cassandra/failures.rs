@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use pd_domain::format::{FIRST, NEWEST};
 use pd_kit::cluster::alone;
+use pd_kit::database_outage::{Timing, Variant, on_cassandra};
 use pd_kit::datacenter::installation::status;
 use pd_kit::datacenter::{Failure, Installation, Pace, drill, run};
 
@@ -37,6 +38,14 @@ fn datacenter_and_server_failures_do_not_lose_or_duplicate_alerts() {
         // when the test passes.
         let _ = writeln!(std::io::stderr(), "{figures}");
         assert_eq!(figures.violated_guarantees(), Vec::<String>::new(), "{}", installation.output());
+    }
+}
+
+#[test]
+fn three_servers_page_escalate_and_take_responses_while_the_cluster_is_frozen() {
+    for report in on_cassandra(&alone(), &[Variant::AllCutOff], Timing::SHORT) {
+        let _ = writeln!(std::io::stderr(), "{report}");
+        report.assert_guarantees();
     }
 }
 
