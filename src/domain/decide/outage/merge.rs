@@ -67,6 +67,8 @@ fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: Option<&Inci
     if ours.is_some_and(Incident::is_open) {
         for alert in theirs.alerts.iter_mut().filter(|alert| duplicates::is_stranded(&draft.state, alert)) {
             alert.moved = None;
+            // Closing the duplicate has also marked its alerts as resolved.
+            alert.resolved_at.take_if(|at| *at == theirs.status_changed_at);
         }
     }
     let mut result = reconcile(ours, &theirs);

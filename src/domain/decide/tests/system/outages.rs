@@ -110,8 +110,11 @@ impl Outage {
     fn send_changes(&mut self, from: &str, to: &str) {
         let mut changes = Vec::from_iter(self.servers[from].changes.values().cloned());
         Change::sort(&mut changes);
-        let server = self.servers.get_mut(to).unwrap();
         for change in &changes {
+            let Some(server) = self.servers.get_mut(to) else {
+                self.world.state = merge(&self.world.state, change, None, self.world.now).state;
+                continue;
+            };
             let step = server.state.merge(change, self.world.now);
             server.state = step.state;
             server.changes.extend(step.changes.into_iter().map(|change| (change.key(), change)));
@@ -196,9 +199,13 @@ fn recovery_pages_only_for_what_nobody_has_seen() {
 
 #[test]
 fn trigger_is_not_lost_in_a_duplicate_that_the_database_has_resolved() {
-    let mut outage = Outage::new();
-    outage.run("cut; a trigger; db trigger; db close; b trigger; a tells b; a recover; b recover");
-    assert_eq!(outage.world.state.open_alerts.len(), 1, "{}", outage.incidents());
+    for exchange in ["a tells b", "b tells db; a tells b"] {
+        let mut outage = Outage::new();
+        outage.run(&format!(
+            "cut; a trigger; db trigger; db close; b trigger; {exchange}; a recover; b recover"
+        ));
+        assert_eq!(outage.world.state.open_alerts.len(), 1, "{exchange}: {}", outage.incidents());
+    }
 }
 
 #[test]
