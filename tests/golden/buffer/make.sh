@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Writes `data`: an installation, and an outage buffer with five events and the notes about its pages.
-# The saved files come from commit e9f27b93, which writes its buffer as 0.4.0 does.
+# The saved files come from 0.4.0 (e2dc4287).
 #
 # Usage: make.sh PD URL STOP START
 # URL is an empty PostgreSQL database. STOP and START are commands that stop and start it. Needs Python 3.11 or older.

@@ -1,4 +1,4 @@
-//! Replays a buffer in the format of 0.4.0. `tests/golden/buffer/make.sh` shows how it was written.
+//! Replays a buffer that 0.4.0 wrote. `tests/golden/buffer/make.sh` shows how it was written.
 
 use pd_kit::database_outage::wait_for_recovery;
 use pd_kit::mocks::smtp;
@@ -10,7 +10,7 @@ use super::BUFFER;
 use crate::{TIMEOUT, configuration, triggered};
 
 #[test]
-fn buffer_in_the_format_of_0_4_0_is_replayed_with_its_pages() {
+fn buffer_from_0_4_0_is_replayed_with_its_pages() {
     let url = shared().new_url();
     let relay = smtp::Server::start();
     let mut rig = Rig::prepare(&format!("node = 'one'\n{}{}\n{BUFFER}", configuration(&url), relay.config()));
