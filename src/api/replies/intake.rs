@@ -317,6 +317,10 @@ fn is_sent(state: &State, user: UserId, grant: &ReplyGrant, receipt: &str) -> Op
     if incidents.clone().next().is_none() {
         return Some(known.is_some_and(|message| message.is_accepted()));
     }
+    // Waiting for an outcome that a long timeline has dropped would hold up the replies behind this report.
+    let is_trimmed = incidents.clone().flat_map(|incident| incident.timeline.windows(2)).any(|pair| {
+        matches!(pair[0].what, LogEntryKind::Omitted { .. }) && pair[1].at > grant.sent_at.plus(SENDING_MAX)
+    });
     let outcomes = incidents.flat_map(|incident| incident.timeline.iter().rev()).filter_map(|entry| {
         let LogEntryKind::Notified { contact_method, outcome, .. } = &entry.what else { return None };
         (*contact_method == grant.contact_method).then_some((entry.at, outcome))
@@ -333,5 +337,5 @@ fn is_sent(state: &State, user: UserId, grant: &ReplyGrant, receipt: &str) -> Op
     };
     by_receipt
         .or_else(|| outcomes.clone().any(is_unknown).then_some(false))
-        .or(known.map(|message| message.is_accepted()).filter(|accepted| !accepted))
+        .or(known.map(|message| message.is_accepted()).filter(|accepted| !accepted || is_trimmed))
 }
