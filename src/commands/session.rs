@@ -83,7 +83,7 @@ impl Session {
                 "the server cannot reach its database, so it has buffered the event on its own disk; see `pd status`",
             );
         } else if self.saw_stale() {
-            self.out.warn("the server could not sync with its database, so this data may be out of date");
+            self.out.warn("the server could not sync with its database, and may not know the latest alerts and changes; see `pd status`");
         }
         if self.warnings.saw_unchecked_dry_run.load(Ordering::Relaxed) {
             self.out.warn("this server does not support dry runs, so it may still reject the change");

@@ -152,7 +152,7 @@ fn reads_are_marked_stale_while_the_database_is_down() {
     assert_unhealthy(&rig, &watcher, "Connection refused");
     assert_eq!(rig.get("/health?check=intake").status, 503);
     assert!(!rig.get("/users").header(STALE_HEADER).is_empty());
-    assert_contains_all(&run(&rig, "list").1, &["disk of before", "may be out of date"]);
+    assert_contains_all(&run(&rig, "list").1, &["disk of before", "may not know the latest"]);
     let (_, status) = run(&rig, "status");
     assert!(status.matches("Connection refused").count() == 1 && !status.contains(": ready"), "{status}");
     browser.open(&format!("{}/app/", rig.url())).shows(200, &["cannot send pages"]);

@@ -300,11 +300,17 @@ pub(crate) async fn find_all(
         .await
 }
 
-/// Looks up an incident. If it turned out to be a duplicate after a database outage, returns the one that was kept,
-/// so that the number from a page keeps working.
 async fn find_kept(client: &Client, name: &str) -> Result<Typed<Incident>, pd_client::Error> {
+    follow_duplicates(client, client.find_incident(name).await?).await
+}
+
+/// If the incident turned out to be a duplicate after a database outage, returns the one that was kept, so that the
+/// number from a page keeps working.
+pub(super) async fn follow_duplicates(
+    client: &Client,
+    mut incident: Typed<Incident>,
+) -> Result<Typed<Incident>, pd_client::Error> {
     const DUPLICATES_MAX: usize = 10;
-    let mut incident = client.find_incident(name).await?;
     for _ in 0..DUPLICATES_MAX {
         let Some(reason) = incident.resolve_reason.as_ref().filter(|reason| reason.duplicate) else { break };
         let Some(kept) = reason.incident.as_ref().map(|kept| kept.id.clone()) else { break };

@@ -6,6 +6,7 @@ use pd_wire::rest::incident::Incident;
 use pd_wire::rest::note::NoteCreate;
 use serde_json::json;
 
+use super::change_status::follow_duplicates;
 use super::{message_option, view};
 use crate::confirmation::Confirmation;
 use crate::dry_run::DryRun;
@@ -60,7 +61,10 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         anyhow::bail!(CliError::usage("the note is empty", "enter the text of the note"));
     }
     let client = session.client().await?;
-    let incident = find_incident(&client, args.incident).await?;
+    let mut incident = find_incident(&client, args.incident).await?;
+    if args.edit.is_none() {
+        incident = follow_duplicates(&client, incident).await?;
+    }
     view::warn_if_merged(session, &incident);
     let id = &incident.head.id;
     let new = NoteCreate { content: content.to_owned() };

@@ -148,7 +148,7 @@ fn events<'a>(events: impl Iterator<Item = &'a Typed<StoredEvent>>, time_format:
         );
         let content = event.event.as_ref().map(|body| (&event.alert.id, event_lines(body)));
         let lines = match &content {
-            None => vec!["no longer stored".to_owned()],
+            None => vec!["not available: it has expired, or the database is down".to_owned()],
             Some(_) if content == previous => vec!["same content as above".to_owned()],
             Some((_, lines)) => lines.iter().map(|line| escape(line)).collect(),
         };

@@ -24,7 +24,7 @@ pub(super) fn describe(process: &Process, times: &TimeFormat) -> String {
     let pages = buffer.outage_pages;
     let events = buffer.events;
     text += &format!(
-        "outage buffer: events: {events}, {since}{percent}% of {size} MiB used, outage pages sent: {pages}\n"
+        "outage buffer: events: {events}, {since}{percent}% of {size} MiB used, pages from this server: {pages}\n"
     );
     if let Some(rejections) = rejections(buffer) {
         text += &format!("{}\n", Tone::Bad.paint(&rejections));
