@@ -10,7 +10,7 @@ use axum::middleware::Next;
 use axum::response::{Html, IntoResponse, Response};
 use http::header::{self, HeaderMap, HeaderValue};
 use http::{Method, StatusCode, request};
-use pd_api::html;
+use pd_api::html::{self, Notice};
 use pd_api::replies::page::{HOST_PREFIX, SAME_NAME_MAX, SESSION_COOKIE, client_group};
 use pd_api::rest::auth::{check_access, find_by_secret, sha256_hex};
 use pd_api::rest::body_limit;
@@ -292,6 +292,13 @@ pub(crate) async fn require_session(
             None => browser.redirect_to_sign_in("", return_to),
             Some(_) if browser.app.attempt(browser.client).is_err() => {
                 super::codes::failure_page(&browser, &SignInError::TooMany)
+            }
+            // The session may be newer than this server's state. Keep it, because nobody can sign in now.
+            Some(_) if api.deps.incidents.borrow().outages.is_local() => {
+                let text = "This server cannot verify your session while the database is down. Nothing was changed. \
+                    Try again, or use the link in your notification.";
+                html::notice(StatusCode::SERVICE_UNAVAILABLE, &Notice::new("Temporarily unavailable", text))
+                    .into_response()
             }
             Some(_) => browser.forget_session(browser.redirect_to_sign_in("ended", return_to)),
         };

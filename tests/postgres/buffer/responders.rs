@@ -24,14 +24,22 @@ fn actions(rig: &Rig, number: u64) -> Vec<[Value; 3]> {
         .collect()
 }
 
-fn acknowledge_by_link(url: &str) {
+/// The button and text for each action, on a link's page and in the web app.
+fn buttons(save_note: &'static str) -> [(&'static str, &'static [(&'static str, &'static str)]); 5] {
+    [
+        ("Page level 2 now", &[]),
+        ("Acknowledge", &[]),
+        ("30 minutes", &[]),
+        (save_note, &[("text", "rotating logs")]),
+        ("Yes, resolve", &[]),
+    ]
+}
+
+fn press_on_link(url: &str, button: &str, fields: &[(&str, &str)]) -> Page {
     let mut browser = new_browser();
     let page = browser.open(url);
-    let mut page = browser.press(&page, "Acknowledge", &[]);
-    if page.text().contains("Tap again to confirm") {
-        page = browser.press(&page, "", &[]);
-    }
-    page.shows(200, &["acknowledged by you"]);
+    let page = browser.press(&page, button, fields);
+    if page.text().contains("Tap again to confirm") { browser.press(&page, "", &[]) } else { page }
 }
 
 fn new_browser() -> Browser {
@@ -51,19 +59,32 @@ fn actions_from_every_client_take_effect_and_are_kept_after_recovery() {
 
     database.crash();
     let by_link = setup.open_buffered("link");
-    acknowledge_by_link(&link(&setup.wait_for_email("disk of link").text(), "/a/"));
+    let url = link(&setup.wait_for_email("disk of link").text(), "/a/");
+    for (button, fields) in buttons("Add note") {
+        press_on_link(&url, button, fields).shows(200, &[]);
+    }
 
     let by_tui = setup.open_buffered("tui");
-    let screen = Screen::run_pd(rig, 120, 30, &["tui"], &[]);
+    let editor = ("EDITOR", "sed -i.bak '1s/^/rotating logs/'");
+    let screen = Screen::run_pd(rig, 120, 30, &["tui"], &[editor, ("TMPDIR", ".")]);
     screen.wait_for_text("disk of tui");
     screen.wait_for_text("The database is unavailable");
-    screen.type_keys("ga");
-    screen.wait_for_text(&format!("acknowledged #{by_tui}"));
+    for (keys, result) in [
+        ("gee", "escalated"),
+        ("a", "acknowledged"),
+        ("s\r", "snoozed"),
+        ("n", "added a note to"),
+        ("rr", "resolved"),
+    ] {
+        screen.type_keys(keys);
+        screen.wait_for_text(&format!("{result} #{by_tui}"));
+    }
 
     let by_app = setup.open_buffered("app");
-    let page = browser.open(&format!("{}/app/incidents/{by_app}", rig.url()));
-    let page = browser.press(&page, "Acknowledge", &[]);
-    browser.press(&page, "Save note", &[("text", "rotating logs")]).shows(200, &["rotating logs"]);
+    for (button, fields) in buttons("Save note") {
+        let page = browser.open(&format!("{}/app/incidents/{by_app}", rig.url()));
+        browser.press(&page, button, fields).shows(200, &[]);
+    }
 
     let by_cli = setup.open_buffered("cli");
     setup.run(&format!("pd escalate {by_cli}"));
@@ -83,10 +104,10 @@ fn actions_from_every_client_take_effect_and_are_kept_after_recovery() {
     );
     let numbers = [by_link, by_tui, by_app, by_cli];
     let statuses = || numbers.map(|number| incident(rig, number)["status"].take());
-    let expected = ["acknowledged", "acknowledged", "acknowledged", "resolved"];
+    let expected = ["resolved"; 4];
     assert_eq!(statuses(), expected);
     let during = numbers.map(|number| actions(rig, number));
-    assert_eq!(during.each_ref().map(Vec::len), [1, 1, 2, 5], "{during:?}");
+    assert_eq!(during.each_ref().map(Vec::len), [5; 4], "{during:?}");
     assert_eq!(during.each_ref().map(|actions| actions[0][1].clone()), ["Dana", "ann", "Dana", "ann"]);
 
     database.up();
@@ -100,7 +121,7 @@ fn actions_from_every_client_take_effect_and_are_kept_after_recovery() {
 }
 
 #[test]
-fn sms_reply_acknowledges_the_latest_page_during_and_after_an_outage() {
+fn sms_reply_applies_to_the_latest_page_during_and_after_an_outage() {
     let database = Server::start();
     let twilio = twilio::Server::start();
     let token = tempfile::NamedTempFile::new().unwrap();
@@ -112,7 +133,7 @@ fn sms_reply_acknowledges_the_latest_page_during_and_after_an_outage() {
     user(rig, "ann", &[("sms", ANN, 0)]);
     // A service's first page is not delayed for bundling.
     setup.run(
-        "pd policy create texts ann@example.com
+        "pd policy create texts ann@example.com dana
         for name in earlier first second; do
             pd service create $name --policy texts; pd integration add $name events
         done",
@@ -136,11 +157,22 @@ fn sms_reply_acknowledges_the_latest_page_during_and_after_an_outage() {
     database.crash();
     let first = page("first");
     acknowledge(first);
+    for (reply, kind) in [
+        ("note rotating logs", "annotate"),
+        ("snooze 1h", "snooze"),
+        ("escalate", "escalate"),
+        (&format!("resolve {first}"), "resolve"),
+    ] {
+        twilio.receive(ANN, reply);
+        rig.wait_until(reply, TIMEOUT, || entries(rig, first, kind).len() == 1);
+    }
+    let during = actions(rig, first);
     let second = page("second");
 
     database.up();
     wait_for_recovery(rig);
     assert_eq!(incident(rig, second)["status"], "triggered");
+    assert_eq!(actions(rig, first), during);
     acknowledge(second);
     assert_eq!([earlier, first, second].map(|number| entries(rig, number, "acknowledge").len()), [0, 1, 1]);
     let sent = twilio.sent_to(ANN);
@@ -166,8 +198,12 @@ fn links_work_and_sign_in_is_readable_after_a_restart_during_an_outage() {
     let mut browser = new_browser();
     assert_readable(&browser.open(&reply_link));
     setup.wait_for_output("pd status", "one is paging without it");
-    acknowledge_by_link(&reply_link);
+    press_on_link(&reply_link, "Acknowledge", &[]).shows(200, &["acknowledged by you"]);
     signed_in.open(&format!("{}/app/", setup.rig.url())).shows(200, &["disk of db1", "disk of db2"]);
+
+    // Another server may have created this session just before the outage.
+    let mut unknown = Browser { headers: "cookie: pd=unknown\r\n".to_owned(), ..Browser::default() };
+    unknown.open(&format!("{}/app/", setup.rig.url())).shows(503, &["cannot verify your session"]);
 
     let page = browser.open(&format!("{}/login", setup.rig.url()));
     assert_readable(&browser.press(&page, "Send code by email", &[("email", "dana@example.org")]));
