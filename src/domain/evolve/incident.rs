@@ -5,7 +5,7 @@ use std::sync::Arc;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
-use super::index_keys::{self, change};
+use super::index_keys::{self, change, remove_key};
 use super::recent;
 use super::timeline::{write, write_as_service};
 use crate::access::actor::Agent;
@@ -197,10 +197,7 @@ fn remove_open_keys(state: &mut State, number: IncidentNumber) {
         state.open_keys.remove(&(incident.service, key.clone()));
     }
     for key in incident.group.iter().flat_map(|group| &group.keys) {
-        let key = (incident.service, key.clone());
-        if state.groups.get(&key) == Some(&number) {
-            state.groups.remove(&key);
-        }
+        remove_key(&mut state.groups, &(incident.service, key.clone()), number);
     }
 }
 

@@ -134,7 +134,11 @@ pub(super) fn remove_incident(state: &mut State, number: IncidentNumber) -> Opti
 }
 
 /// Removes a key from an index, unless it belongs to another incident.
-fn remove_key<K: Ord + Clone>(index: &mut OrdMap<K, IncidentNumber>, key: &K, number: IncidentNumber) {
+pub(super) fn remove_key<K: Ord + Clone>(
+    index: &mut OrdMap<K, IncidentNumber>,
+    key: &K,
+    number: IncidentNumber,
+) {
     if index.get(key) == Some(&number) {
         index.remove(key);
     }
