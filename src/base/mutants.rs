@@ -131,6 +131,8 @@ mutants! {
     OutageTimersStopped,
     /// During an outage, every server pages, even if it can reach the others.
     EveryServerPages,
+    /// When a partition ends, both sides keep paging until one of them gives way.
+    HandoverSkipped,
     /// A server that is cut off alone does not use a peer's database connection.
     RelayUnused,
     /// During an outage, a server does not fetch what its peers have done.

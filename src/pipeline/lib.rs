@@ -21,6 +21,7 @@ pub mod ingest;
 pub mod intake_journal;
 pub mod keyring;
 pub mod notify;
+mod ordered_watch;
 pub mod outage;
 pub mod overload;
 pub mod pacer;

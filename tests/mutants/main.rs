@@ -65,7 +65,7 @@ const FOUND_BY: &[(Mutant, u64, Mode)] = &[
     (Mutant::TimeOffIgnored, 1, Mode::Sources),
     (Mutant::RestartExtendsHeartbeats, 1, Mode::Sources),
     (Mutant::BufferAnswersEarly, 1, Mode::Outage),
-    (Mutant::ReplayAssumedStored, 112, Mode::Outage),
+    (Mutant::ReplayAssumedStored, 7, Mode::Outage),
     (Mutant::UnconfirmedAppendReplayed, 1, Mode::Outage),
     (Mutant::ReplayRestamps, 1, Mode::Outage),
     (Mutant::BufferWithoutShares, 7, Mode::Outage),
@@ -74,8 +74,10 @@ const FOUND_BY: &[(Mutant, u64, Mode)] = &[
     (Mutant::OutageChangesNotSaved, 2, Mode::Outage),
     (Mutant::OutageTimersStopped, 8, Mode::Outage),
     (Mutant::EveryServerPages, 23, Mode::Outage),
+    (Mutant::HandoverSkipped, 36, Mode::Outage),
+    (Mutant::ReplayIgnoresMerge, 1, Mode::Outage),
     (Mutant::RelayUnused, 6, Mode::Outage),
-    (Mutant::PeerChangesIgnored, 48, Mode::Outage),
+    (Mutant::PeerChangesIgnored, 13, Mode::Outage),
     (Mutant::NumbersNotReserved, 2, Mode::Outage),
     (Mutant::OutageNotMerged, 1, Mode::Outage),
     (Mutant::PagesNotTransferred, 3, Mode::Outage),
@@ -99,7 +101,6 @@ const FOUND_BY_UNIT_TESTS: &[Mutant] = &[
     Mutant::SettledWithoutFence,
     Mutant::ReadWithoutFence,
     Mutant::WarningIgnored,
-    Mutant::ReplayIgnoresMerge,
     Mutant::AnyTokenAddsSignInMethod,
 ];
 

@@ -47,6 +47,13 @@ fn outage_mode_violates_no_invariants() {
 }
 
 #[test]
+fn outage_mode_produces_same_run_for_same_seed() {
+    // The default seed follows a script, and the next one has random faults.
+    let hash = || clean_run(seed() + 1, Mode::Outage, false).hash;
+    assert_eq!(hash(), hash());
+}
+
+#[test]
 fn providers_mode_violates_no_invariants() {
     clean_run(seed(), Mode::Providers, false);
 }

@@ -32,6 +32,8 @@ const MERGE_WITHIN: Duration = seconds(15);
 /// How long each alert must stay quiet after an acknowledgment. The acknowledgment times out after 100 s.
 const QUIET_FOR: Duration = seconds(90);
 const ALERTS: usize = 12;
+/// The number of alerts that arrive, or have a page due, just as the servers reconnect.
+const ALERTS_AT_RECONNECTION: usize = 10;
 
 #[derive(Clone, Copy, Debug)]
 struct Outage {
@@ -67,6 +69,13 @@ pub(super) async fn run(run: Arc<SimulationRun>) {
             Alert { run: Arc::clone(&run), rng: rng.fork(), outage, key: format!("scripted-{index}") };
         tokio::spawn(alert.follow_script());
     }
+    let reconnects_at = outage.ends_at
+        - if is_partitioned && rng.permille(500) { rng.millis(0, 4_000) } else { Duration::ZERO };
+    for index in 0..ALERTS_AT_RECONNECTION {
+        let alert = Alert { run: Arc::clone(&run), rng: rng.fork(), outage, key: format!("single-{index}") };
+        let lead = seconds(*rng.pick(&[0, 30]));
+        tokio::spawn(alert.trigger_once(reconnects_at - lead + rng.millis(0, 2_000)));
+    }
     run.clock.sleep(outage.starts_at).await;
     set_cut_off(&run, 0..cut_off, true, is_partitioned);
     if outage.has_crash {
@@ -76,6 +85,14 @@ pub(super) async fn run(run: Arc<SimulationRun>) {
             run.clock.sleep(rng.millis(100, 300)).await;
         }
         process::crash(&run, rng.index(2));
+    }
+    run.clock.sleep(reconnects_at.saturating_sub(run.elapsed())).await;
+    set_cut_off(&run, 0..cut_off, true, false);
+    if is_partitioned {
+        // Servers do not all notice at the same moment that a partition has ended.
+        for machine in 0..cut_off {
+            run.machine(machine, |host| host.calls_fail_until = reconnects_at + rng.millis(0, 2_000));
+        }
     }
     run.clock.sleep(outage.ends_at.saturating_sub(run.elapsed())).await;
     set_cut_off(&run, 0..cut_off, false, false);
@@ -97,7 +114,8 @@ impl Alert {
         self.trigger().await;
         let script = self.rng.below(5);
         self.run.clock.sleep(if script == 0 { seconds(200) } else { self.rng.millis(56_000, 120_000) }).await;
-        self.check_escalation(began);
+        // Each group of servers that can reach each other may page.
+        self.check_escalation(began, if self.outage.is_partitioned { self.outage.cut_off.max(2) } else { 1 });
         let Some(mut page) = self.pages().pop() else { return };
         // Links, replies and the CLI all follow a duplicate to the incident that was kept.
         page.number = self.run.check(|check, _| check.kept_incident(page.number));
@@ -126,17 +144,30 @@ impl Alert {
         }
     }
 
-    /// Checks that each level has been paged on time, and once per group of servers that can reach each other.
-    fn check_escalation(&self, began: Duration) {
+    /// Only one server gets this alert, so not even a partition may cause a second page.
+    async fn trigger_once(self, at: Duration) {
+        self.run.clock.sleep(at).await;
+        let attempts = self.trigger().await;
+        self.run.clock.sleep(seconds(90)).await;
+        self.check_escalation(at, 1);
+        let counted = self.run.check(|check, _| check.counted_triggers(&self.key));
+        if !(1..=attempts).contains(&counted) {
+            self.fail(format!("{attempts} triggers were sent, but {counted} are counted"));
+        }
+    }
+
+    /// Checks that each level has been paged on time, and at most `copies_max` times.
+    fn check_escalation(&self, began: Duration, copies_max: usize) {
         let pages = self.pages();
-        let copies_max = if self.outage.is_partitioned { self.outage.cut_off.max(2) } else { 1 };
         for (user, offsets) in SCHEDULE {
             let mut received: Vec<_> =
                 pages.iter().filter(|page| page.channel == Channel::Webhook && page.to == user).collect();
             for due in offsets.map(|offset| began + seconds(offset)) {
                 let on_time =
                     received.extract_if(.., |page| (due - EARLY_MAX..=due + DELAY_MAX).contains(&page.at));
-                let count = on_time.map(|page| page.id).collect::<BTreeSet<_>>().len();
+                // A takeover may repeat a webhook with its ID, but reconnecting must not.
+                let sender = |page: &SentPage| self.outage.is_partitioned.then_some(page.machine);
+                let count = on_time.map(|page| (page.id, sender(page))).collect::<BTreeSet<_>>().len();
                 if count > copies_max || (count == 0 && self.run.elapsed() > due + DELAY_MAX) {
                     self.fail(format!("{user} got {count} pages for the level that was due at {due:?}"));
                 }
@@ -181,11 +212,14 @@ impl Alert {
         }
     }
 
-    async fn trigger(&self) {
+    /// Sends a trigger until it is accepted, and returns the number of attempts.
+    async fn trigger(&self) -> u64 {
+        let mut attempts = 0;
         loop {
+            attempts += 1;
             let marker = format!("{}-{:x}", self.key, self.rng.next_u64());
             if send_trigger(&self.run, self.rng.index(3), &self.key, &marker).await {
-                return;
+                return attempts;
             }
             self.run.clock.sleep(self.rng.millis(10, 100)).await;
         }

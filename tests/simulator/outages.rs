@@ -151,7 +151,9 @@ pub(super) async fn send_trigger(run: &SimulationRun, machine: usize, key: &str,
         result = intake.gate.within(intake.translated.accept(&event)).await;
         axum::response::Response::default()
     });
+    let turn = run.wake_order.ticket();
     let is_buffered = response.await.headers().contains_key(BUFFERED_HEADER);
+    run.wake_order.wait_turn(turn).await;
     run.trace.log(key, result.as_ref().map(Result::is_ok), || {
         format!("gets {result:?} from {}", machine_name(machine))
     });

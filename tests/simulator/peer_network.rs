@@ -35,6 +35,9 @@ impl Network for SimulatedNetwork {
                 }
             };
             travel().await;
+            if run.elapsed() < run.machine(self.machine, |host| host.calls_fail_until) {
+                return Err("no route".to_owned());
+            }
             let intake = run.machine(peer, |host| host.process.as_ref()?.intake.clone());
             let (gate, outage) =
                 intake.and_then(|intake| Some((intake.gate, intake.outage?))).ok_or("refused")?;

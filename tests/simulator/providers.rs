@@ -83,8 +83,14 @@ impl Transport for Provider {
             let is_local = known.as_ref().is_some_and(|state| state.outages.is_local())
                 || id_of(message).page().is_local();
             self.simulation.check(|check, trace| {
+                check.buffers.lacks_reservation |= known.as_ref().is_some_and(|state| {
+                    state.outages.is_local()
+                        && state.outages.reservations.len() < self.simulation.plan.machines
+                });
                 check.record_page(trace, self.machine, self.channel, message);
-                if !is_local {
+                if is_local {
+                    check.record_local_send(process_id, message);
+                } else {
                     check.check_send(trace, process_id, (self.channel, message), now, known.as_deref());
                 }
             });

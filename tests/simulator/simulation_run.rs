@@ -65,6 +65,8 @@ pub(super) struct Machine {
     pub(super) disk: MemoryStore,
     /// Whether the machine cannot reach the other machines.
     pub(super) is_isolated: bool,
+    /// Until this time, the machine responds to other machines but cannot call them.
+    pub(super) calls_fail_until: Duration,
     /// Number of processes that have been started on this machine.
     pub(super) process_count: u32,
     /// Whether a backup has been restored. If so, a new epoch must begin. The real server records this with a
@@ -123,6 +125,7 @@ impl SimulationRun {
             process: None,
             disk: MemoryStore::with_faults(disk_latency, Arc::clone(&clock)),
             is_isolated: false,
+            calls_fail_until: Duration::ZERO,
             process_count: 0,
             restored: false,
         };

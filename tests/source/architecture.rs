@@ -45,8 +45,8 @@ const BOUNDARIES: &[(&str, &str, &[&str])] = &[
         "crate::",
         &["ingest", "buffer", "intake_journal", "overload", "stage::Wakeup", "stage::WakeReason"],
     ),
-    ("src/pipeline/buffer/", "crate::", &["buffer", "intake_journal", "overload", "peers"]),
-    ("src/pipeline/peers/", "crate::", &["peers"]),
+    ("src/pipeline/buffer/", "crate::", &["buffer", "intake_journal", "ordered_watch", "overload", "peers"]),
+    ("src/pipeline/peers/", "crate::", &["ordered_watch", "peers"]),
     // These crates must not refer to a specific database, so that the simulation can run all of their code.
     ("src/pipeline/", "pd_store::", &["archive", "journal"]),
     ("src/api/", "pd_store::", &["archive", "journal"]),

@@ -45,6 +45,13 @@ pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry)
         }
         LogEntryKind::Acknowledged => format!("Acknowledged by {by}"),
         LogEntryKind::Unacknowledged { reason } => unacknowledged(*reason, &by),
+        LogEntryKind::Resolved { reason: ResolveReason::Merged { into } }
+            if matches!(entry.agent, Agent::Service(_)) =>
+        {
+            format!(
+                "Merged into incident #{into}, which another server opened for the same alert during a database outage"
+            )
+        }
         LogEntryKind::Resolved { reason } => resolved(*reason, &by),
         LogEntryKind::Escalated { level, round, reason, users, on_call } => {
             let round_suffix = round_text(*round);
@@ -172,6 +179,11 @@ pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry)
         LogEntryKind::Snoozed { until, resumed_for: Some(snoozed_by) } => {
             let name = agent_name(view, incident, *snoozed_by);
             format!("The earlier snooze by {name} still holds until {}", view.time(*until))
+        }
+        LogEntryKind::MergedFrom { number, .. } if matches!(entry.agent, Agent::Service(_)) => {
+            format!(
+                "Incident #{number}, a duplicate from a database outage, merged into this incident; its notes remain there"
+            )
         }
         LogEntryKind::MergedFrom { number, alerts } => {
             let alerts = count_of(*alerts, "alert");
@@ -347,7 +359,7 @@ fn unacknowledged(reason: UnacknowledgeReason, by: &str) -> String {
             "Triggered again at a shift change because nobody who acknowledged it is on call".to_owned()
         }
         UnacknowledgeReason::FiredAgain => {
-            "Triggered again because the alert resolved and fired again during a database outage".to_owned()
+            "Triggered again because an alert is still firing, although the incident was resolved during a database outage".to_owned()
         }
         UnacknowledgeReason::UrgencyRaised => {
             "Triggered again because a more severe event raised the urgency".to_owned()

@@ -39,13 +39,12 @@ pub(super) fn message_id(message: &Message) -> String {
 /// Returns the event ID, which is the same for every receiver of the event.
 fn id(message: &Message, about: &AboutIncident) -> String {
     let Purpose::Event(event) = about.purpose else { return message_id(message) };
+    if let Some(at) = event.at {
+        return format!("{}-{}-{}-{}", about.id, event.entry, at.as_millis(), event.part);
+    }
     let entry = about.entry.as_ref().map_or(&about.id, |about| &about.id);
-    // During a database outage, two servers may have different entries at one position of the timeline.
-    let scope = message
-        .id
-        .map(|id| id.page())
-        .map_or(0, |page| if page.is_local() { page.n() } else { page.epoch().into() });
-    format!("{entry}-{scope}-{}", event.part)
+    let epoch = message.id.map_or(0, |id| id.page().epoch());
+    format!("{entry}-{epoch}-{}", event.part)
 }
 
 /// Builds the body for a message that is not about an incident, such as a test.

@@ -1,12 +1,13 @@
 //! Incident event types, named as in PagerDuty's webhooks.
 
 use pd_base::fields::is_default;
+use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantArray};
 
 use super::action::ActionKind;
 use super::responder::ResponderReply;
-use super::{EscalateReason, Incident, LogEntry, LogEntryKind};
+use super::{EscalateReason, Incident, LogEntry, LogEntryKind, Status};
 use crate::id::{IncidentNumber, PolicyId, ServiceId, UserId};
 
 #[derive(
@@ -43,7 +44,7 @@ impl EventType {
     }
 
     /// Returns the event type for a new log entry, or `None` if PagerDuty has no event for it.
-    fn of(entry: &LogEntryKind) -> Option<Self> {
+    pub(crate) fn of(entry: &LogEntryKind) -> Option<Self> {
         Some(match entry {
             LogEntryKind::Acknowledged => Self::Acknowledged,
             LogEntryKind::Unacknowledged { .. } => Self::Unacknowledged,
@@ -134,6 +135,10 @@ pub struct IncidentEvent {
     /// log entry, but produces one event per responder.
     #[serde(default, skip_serializing_if = "is_default")]
     pub part: u32,
+    /// The log entry's time, on installations with an outage buffer. The index alone is not enough there, because
+    /// servers may write different entries at one index, and merging their timelines moves entries.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at: Option<Timestamp>,
 }
 
 impl IncidentEvent {
@@ -149,7 +154,7 @@ impl IncidentEvent {
         let is_first = !old.is_some_and(is_announced);
         let start = old.map_or(0, Incident::log_entries_total);
         let mut events = Vec::new();
-        events.extend(is_first.then_some(Self { what: EventType::Triggered, entry: 0, part: 0 }));
+        events.extend(is_first.then_some(Self { what: EventType::Triggered, entry: 0, part: 0, at: None }));
         let mut delegated = false;
         for (entry, log_entry) in new.log_entries().filter(|(index, _)| *index >= start) {
             let Some(what) = EventType::of(&log_entry.what) else { continue };
@@ -164,9 +169,38 @@ impl IncidentEvent {
                 LogEntryKind::RespondersRequested { users, .. } => u32::try_from(users.len()).unwrap_or(0),
                 _ => u32::from(!is_implied),
             };
-            events.extend((0..parts).map(|part| Self { what, entry, part }));
+            events.extend((0..parts).map(|part| Self { what, entry, part, at: None }));
         }
         events
+    }
+
+    /// Returns an event that announces the incident's current status again, under a new ID.
+    pub(crate) fn repeat_status(incident: &Incident) -> Option<Self> {
+        let announces_status = |what: &EventType| match incident.status {
+            Status::Triggered => matches!(
+                what,
+                EventType::Escalated
+                    | EventType::Reassigned
+                    | EventType::Delegated
+                    | EventType::Unacknowledged
+                    | EventType::Reopened
+            ),
+            Status::Acknowledged => *what == EventType::Acknowledged,
+            Status::Resolved { .. } => *what == EventType::Resolved,
+        };
+        incident.log_entries().rev().find_map(|(entry, log_entry)| {
+            let what = EventType::of(&log_entry.what).filter(announces_status)?;
+            Some(Self { what, entry, part: incident.log_entries_total(), at: Some(log_entry.at) })
+        })
+    }
+
+    /// Returns the event's log entry and its current index.
+    pub fn find_entry(self, incident: &Incident) -> Option<(u32, &LogEntry)> {
+        let is_match =
+            |entry: &LogEntry| Some(entry.at) == self.at && EventType::of(&entry.what) == Some(self.what);
+        let matches = incident.log_entries().filter(|(_, entry)| is_match(entry));
+        let nearest = matches.min_by_key(|(index, _)| index.abs_diff(self.entry));
+        nearest.or_else(|| Some((self.entry, incident.log_entry(self.entry)?)))
     }
 
     /// Returns the responder that this event is about. `entry` must be the event's log entry.
@@ -198,7 +232,7 @@ impl ArchivedEvent {
             return None;
         }
         let what = EventType::of(&incident.log_entry(entry)?.what)?;
-        let event = IncidentEvent { what, entry, part: 0 };
+        let event = IncidentEvent { what, entry, part: 0, at: None };
         Some(Self { number: incident.number, service: incident.service, policy: incident.policy, event })
     }
 }

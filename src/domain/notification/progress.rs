@@ -55,6 +55,9 @@ pub struct Page {
     /// When to check whether a slow provider is delaying the page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check_at: Option<Timestamp>,
+    /// The ID that receivers know, if the page was renumbered after a database outage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub original_id: Option<PageId>,
 }
 
 /// A message that is waiting for a delivery report.
@@ -114,6 +117,9 @@ pub struct OpenPage {
 pub struct PageTransfer {
     pub number: IncidentNumber,
     pub replaces: ReplacedPages,
+    /// Exceptions to `replaces`, which the next transfers update in place.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub continued: Vec<PageId>,
     pub pages: Vec<OpenPage>,
     /// The number of page IDs that have been used, including those for this transfer.
     pub pages_total: u64,

@@ -131,6 +131,7 @@ fn page_planned(state: &mut State, paged: &UserPaged) {
         awaiting: Vec::new(),
         delivered: false,
         check_at: None,
+        original_id: None,
     };
     state.pages.insert(paged.page, Arc::new(page));
     state.by_incident.insert((paged.number, paged.page));

@@ -19,16 +19,22 @@ pub(crate) fn open_pages(state: &State, number: IncidentNumber) -> Vec<OpenPage>
 }
 
 pub(super) fn apply(state: &mut State, transfer: &PageTransfer) {
-    let is_replaced =
-        |id: &PageId| state.pages.get(id).is_some_and(|page| transfer.replaces.includes(page.purpose));
+    let is_replaced = |id: &PageId| {
+        !transfer.continued.contains(id)
+            && state.pages.get(id).is_some_and(|page| transfer.replaces.includes(page.purpose))
+    };
     for id in state.pages_of(Some(transfer.number)).filter(is_replaced).collect::<Vec<_>>() {
         remove_page(state, id);
     }
     for OpenPage { id, page, notifications } in &transfer.pages {
+        let before = state.notifications.clone();
         remove_page(state, *id);
         insert_page(state, *id, Arc::new(page.clone()));
         for (id, notification) in page.open_ids(*id).zip(notifications) {
-            insert(state, id, notification.clone());
+            // The other side does not know about an attempt that is in progress here, and would repeat it.
+            let in_progress =
+                before.get(&id).filter(|ours| !ours.is_planned() && ours.attempts > notification.attempts);
+            insert(state, id, in_progress.map_or(notification, Arc::as_ref).clone());
         }
     }
 }

@@ -64,6 +64,11 @@ impl Outages {
         self.local.is_some()
     }
 
+    /// Whether some server may change incidents without the database.
+    pub(crate) fn can_diverge(&self) -> bool {
+        self.is_local() || !self.reservations.is_empty()
+    }
+
     /// Whether a server may have used this number without the database.
     pub fn is_reserved(&self, number: IncidentNumber) -> bool {
         self.reservations.values().any(|reserved| reserved.contains(number.get()))

@@ -39,11 +39,11 @@ pub(crate) struct LocalRequest {
 impl Buffer {
     /// Returns the local state, or `None` if the server is working on the database's state.
     pub fn local(&self) -> Option<LocalView> {
-        self.0.local.borrow().clone()
+        self.0.local.get()
     }
 
     pub fn mode(&self) -> Mode {
-        match &*self.0.local.borrow() {
+        match self.local() {
             Some(local) => local.mode,
             None if self.0.peers.relay().is_some() => Mode::Relayed,
             None => Mode::Normal,
@@ -51,12 +51,12 @@ impl Buffer {
     }
 
     pub(crate) fn set_local(&self, view: Option<LocalView>) {
-        self.0.local.send_replace(view);
+        self.0.local.set(view);
     }
 
     /// Waits until the server has a local state, or until it has none.
     pub async fn wait_for_local(&self, is_local: bool) {
-        let _ = self.0.local.subscribe().wait_for(|local| local.is_some() == is_local).await;
+        self.0.local.wait_for(|local| local.is_some() == is_local).await;
     }
 
     /// Waits until the local state includes what the reachable peers have done.

@@ -29,6 +29,7 @@ use uuid::Uuid;
 use self::events::RecentBatches;
 use self::log::NOTE_FORMAT;
 use self::saved_state::SavedState;
+use crate::ordered_watch::OrderedWatch;
 use crate::overload::SourceId;
 use crate::peers::Peers;
 
@@ -36,7 +37,7 @@ pub(crate) use self::blobs::{Blob, Blobs, OUTAGE_BASE};
 pub(crate) use self::local::LocalRequest;
 pub use self::local::LocalView;
 pub(crate) use self::log::{Attempt, EVENTS_FORMAT, Log, Note, RecordedPage, Slot, count_events};
-pub(crate) use self::saved_state::TOKENS_VALID_FOR;
+pub(crate) use self::saved_state::restore_saved;
 
 /// How long the replay is still considered to be running after it last made progress.
 const REPLAY_PAUSE_MAX: Duration = Duration::from_secs(10);
@@ -74,6 +75,7 @@ struct Shared {
     live_state: watch::Receiver<Arc<State>>,
     /// The configuration that an earlier process saved.
     saved_state: Option<SavedState>,
+    saving_configuration: tokio::sync::Mutex<()>,
     /// Held during an append, so that the logs have one writer at a time.
     appending: tokio::sync::Mutex<()>,
     /// The logs, oldest first. All but the last have been replayed and are waiting to be reported.
@@ -81,7 +83,7 @@ struct Shared {
     observed: Mutex<Observed>,
     peers: Peers,
     recent: Mutex<RecentBatches>,
-    local: watch::Sender<Option<LocalView>>,
+    local: OrderedWatch<Option<LocalView>>,
     requests: mpsc::Sender<LocalRequest>,
     incoming: tokio::sync::Mutex<mpsc::Receiver<LocalRequest>>,
 }
@@ -134,7 +136,7 @@ impl Buffer {
         Ok(Self(Arc::new(Shared {
             peers,
             recent: Mutex::default(),
-            local: watch::Sender::new(None),
+            local: OrderedWatch::default(),
             requests,
             incoming: incoming.into(),
             disk,
@@ -143,6 +145,7 @@ impl Buffer {
             ids,
             live_state,
             saved_state,
+            saving_configuration: tokio::sync::Mutex::new(()),
             appending: tokio::sync::Mutex::new(()),
             logs: Mutex::new(logs),
             observed: Mutex::new(Observed { outage_pages, ..Observed::default() }),
@@ -172,8 +175,8 @@ impl Buffer {
 
     /// Returns the local or live state, or the saved configuration if there is neither yet.
     pub fn last_known_state(&self) -> Arc<State> {
-        if let Some(local) = &*self.0.local.borrow() {
-            return Arc::clone(&local.state);
+        if let Some(local) = self.local() {
+            return local.state;
         }
         let live = self.0.live_state.borrow();
         let saved = self.0.saved_state.as_ref().filter(|_| live.account.is_none());

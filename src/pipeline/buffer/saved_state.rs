@@ -30,7 +30,7 @@ const INTERVAL_MAX: Duration = Duration::from_secs(60);
 const RENEW_AFTER: Duration = Duration::from_secs(10 * 60);
 /// Maximum age of a copy whose tokens are still accepted. The tokens in an older copy may have been revoked while
 /// the server was down.
-pub(crate) const TOKENS_VALID_FOR: Duration = Duration::from_secs(60 * 60);
+const TOKENS_VALID_FOR: Duration = Duration::from_secs(60 * 60);
 
 pub(super) struct SavedState {
     pub(super) state: Arc<State>,
@@ -41,14 +41,19 @@ pub(super) struct SavedState {
 pub(super) async fn load(disk: &Arc<dyn JournalStore>, now: Timestamp) -> Result<Option<SavedState>, Error> {
     let Some(Blob { bytes, saved_at }) = Blobs::new(disk, NAME).load().await?.pop() else { return Ok(None) };
     let records: Result<Vec<Record>, _> = serde_json::Deserializer::from_slice(&bytes).into_iter().collect();
-    let Ok(mut records) = records else {
+    let Ok(records) = records else {
         tracing::warn!("ignoring the saved configuration, which is damaged or from a newer release");
         return Ok(None);
     };
-    if now.since(saved_at) > TOKENS_VALID_FOR {
+    Ok(Some(SavedState { state: restore_saved(records, now.since(saved_at)), saved_at }))
+}
+
+/// Restores a state that was written to the local disk `age` ago.
+pub(crate) fn restore_saved(mut records: Vec<Record>, age: Duration) -> Arc<State> {
+    if age > TOKENS_VALID_FOR {
         records.retain(|record| !matches!(record, Record::Token(_)));
     }
-    Ok(Some(SavedState { state: Arc::new(snapshot::restore(records.into_iter())), saved_at }))
+    Arc::new(snapshot::restore(records.into_iter()))
 }
 
 pub(super) async fn keep_current(buffer: &Buffer) {
@@ -66,6 +71,7 @@ pub(super) async fn keep_current(buffer: &Buffer) {
         if began < not_before && (buffer.outage().is_none() || saved.is_none()) {
             continue;
         }
+        let _saving = buffer.0.saving_configuration.lock().await;
         let state = Arc::clone(&buffer.0.live_state.borrow());
         let is_current = saved.as_ref().is_some_and(|(saved, saved_at)| {
             began < *saved_at + RENEW_AFTER && state.has_same_configuration(saved)
@@ -84,6 +90,18 @@ pub(super) async fn keep_current(buffer: &Buffer) {
             saved = None;
             not_before = began + INTERVAL_MAX;
         }
+    }
+}
+
+impl Buffer {
+    /// Updates the copy immediately, including the incident counter.
+    pub(crate) async fn save_configuration(&self) -> Result<(), Error> {
+        if mutants::is(Mutant::ConfigurationNotSaved) {
+            return Ok(());
+        }
+        let _saving = self.0.saving_configuration.lock().await;
+        let state = Arc::clone(&self.0.live_state.borrow());
+        self.blobs(NAME).replace(&encode(&state), self.now()).await
     }
 }
 

@@ -172,6 +172,7 @@ impl MessageContext<'_> {
         let public_url = Arc::clone(&self.links.public_url);
         Message {
             id: None,
+            original_id: None,
             to,
             kind,
             may_repeat: false,
@@ -196,7 +197,7 @@ pub(super) fn message(
     state.account.as_ref()?;
     // The message takes its ID from the first notification in the claim, regardless of the order in which the
     // notifications appear in the text.
-    let id = claim.ids().find(|id| needed.iter().any(|needed| needed.id == *id))?;
+    let first = claim.items.iter().find(|item| needed.iter().any(|needed| needed.id == item.id))?;
     let token = |incidents| {
         let grant = ReplyGrant::new(state, claim.contact.id, incidents, at);
         claim.user(state).map(|_| context.keyring.sign_reply_token(&grant))
@@ -232,7 +233,8 @@ pub(super) fn message(
     let has_credential =
         matches!(needed.first()?.purpose, Purpose::Notice(Notice::SignInCode(_) | Notice::Invitation { .. }));
     Some(Message {
-        id: Some(id),
+        id: Some(first.id),
+        original_id: first.original_id,
         may_repeat: claim.may_repeat,
         token,
         has_credential,
@@ -282,13 +284,13 @@ pub(super) fn about(
     let removed = || Arc::from("(removed)");
     let name_of = |user| state.user_name(user).map_or_else(removed, Arc::clone);
     let entry = |event: IncidentEvent| {
-        let entry = incident.log_entry(event.entry)?;
+        let (index, entry) = event.find_entry(incident)?;
         let agent = match entry.agent {
             Agent::User(user) => Some(name_of(user)),
             Agent::Integration(_) | Agent::Service(_) | Agent::Account => None,
         };
         Some(AboutEntry {
-            id: long_ids.encode(LongId::LogEntry(incident.number, event.entry)),
+            id: long_ids.encode(LongId::LogEntry(incident.number, index)),
             entry: entry.clone(),
             agent_name: agent,
             responder: event.responder(entry).map(|user| (user, name_of(user))),

@@ -72,6 +72,7 @@ pub struct Deps {
 #[derive(Clone, Copy)]
 pub(super) struct Item {
     pub(super) id: NotificationId,
+    pub(super) original_id: Option<NotificationId>,
     pub(super) number: Option<IncidentNumber>,
     pub(super) purpose: Purpose,
     /// The urgency of the notification's page.
@@ -126,6 +127,7 @@ impl Claim {
                 .iter()
                 .map(|(id, _, page)| Item {
                     id: *id,
+                    original_id: page.original_id.map(|page| NotificationId::new(page, id.n())),
                     number: page.number,
                     purpose: page.purpose,
                     urgency: page.urgency,

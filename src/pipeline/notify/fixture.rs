@@ -51,6 +51,7 @@ pub fn message_about(about: Vec<AboutIncident>) -> Message {
         kind: MessageKind::Incidents(about),
         may_repeat: false,
         has_credential: false,
+        original_id: None,
         token: Some("tokenofall".to_owned()),
         text: None,
         public_url: "https://pd.example.com".into(),

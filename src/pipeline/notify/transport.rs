@@ -20,6 +20,8 @@ pub struct Message {
     /// An ID that is the same for every attempt, so that receivers can detect duplicates. It is `None` for a
     /// preview, and for an update to a message that was already sent.
     pub id: Option<NotificationId>,
+    /// The ID of the earlier attempts, if the message was renumbered after a database outage.
+    pub original_id: Option<NotificationId>,
     pub to: Addressee,
     pub kind: MessageKind,
     /// Whether this may duplicate an earlier message whose outcome is unknown. If so, the text warns about the
@@ -98,7 +100,7 @@ impl Message {
 
     /// Returns the ID as it is shown to receivers and templates, or `0-0-0` if the message has no ID.
     pub fn id_text(&self) -> String {
-        self.id.map_or_else(|| "0-0-0".to_owned(), |id| id.to_string())
+        self.original_id.or(self.id).map_or_else(|| "0-0-0".to_owned(), |id| id.to_string())
     }
 
     /// Returns the URL of the page where the recipient can reply about all of the message's incidents.

@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::change_log::ChangeLog;
-use crate::buffer::{Blob, Blobs, Buffer, OUTAGE_BASE, TOKENS_VALID_FOR};
+use crate::buffer::{Blob, Blobs, Buffer, OUTAGE_BASE, restore_saved};
 use crate::peers::Cursors;
 
 /// The checkpoints are replaced with a single one when they have grown by this much, and have at least doubled.
@@ -72,7 +72,7 @@ impl Checkpoints {
 
     pub(super) async fn load(&self, now: Timestamp) -> Result<Option<Saved>, Error> {
         let Some(blob) = self.base.load().await?.pop() else { return Ok(None) };
-        let StoredBase { since, position, mut incidents, notify } = parse(&blob)?;
+        let StoredBase { since, position, incidents, notify } = parse(&blob)?;
         let mut saved_at = blob.saved_at;
         let mut changes = ChangeLog::default();
         for blob in self.changes.load().await? {
@@ -82,10 +82,7 @@ impl Checkpoints {
             changes.pages_sent = checkpoint.pages_sent;
             saved_at = blob.saved_at;
         }
-        if now.since(saved_at) > TOKENS_VALID_FOR {
-            incidents.retain(|record| !matches!(record, Record::Token(_)));
-        }
-        let incidents = Arc::new(snapshot::restore(incidents.into_iter()));
+        let incidents = restore_saved(incidents, now.since(saved_at));
         let state = LocalState { incidents, notify: Arc::new(notify::snapshot::restore(notify)) };
         Ok(Some(Saved { base: Base { state, since, position }, changes, saved_at }))
     }

@@ -193,12 +193,16 @@ impl Controller {
         let Some(mut recovery) = current.recovery.take() else { return false };
         let outage = Arc::clone(&self.outage);
         let elapsed = outage.monotonic().saturating_sub(recovery.began);
+        // If a partition ends together with the outage, each side still has its own leader.
+        if current.is_leader {
+            self.elect(&mut current).await;
+        }
         let work =
             if current.is_leader && !recovery.has_begun_merging() { Work::Events } else { Work::Nothing };
         current.local.round(Mode::Recovering, work, requests).await;
 
         let is_waiting = (current.local.is_sending() && elapsed < SEND_WAIT)
-            || (!current.is_leader && outage.deps.buffer.peers().leader().is_some() && elapsed < LEADER_WAIT)
+            || (current.local.is_peer_leading() && elapsed < LEADER_WAIT)
             || *outage.surveyed_at.lock() < current.began;
         let result = if is_waiting { Ok(false) } else { recovery.step(&outage).await };
         match result {
@@ -220,7 +224,9 @@ impl Controller {
     async fn finish(&self, current: &Current, recovery: &Recovery) {
         let deps = &self.outage.deps;
         self.publish_status(Some(current));
-        deps.buffer.note_disk_result(&current.local.checkpoints.remove().await);
+        // Otherwise, a restart in the next outage could use this outage's incident numbers again.
+        let saved = deps.buffer.save_configuration().await;
+        deps.buffer.note_disk_result(&current.local.checkpoints.remove().await.and(saved));
         deps.buffer.note_outage_ended(
             Span { start: current.local.since, end: deps.env.clock.now() },
             self.outage.changes.lock().pages_sent,
@@ -243,13 +249,12 @@ impl Controller {
         let is_failing =
             current.is_some_and(|current| current.recovery.is_none() && current.retry_at > current.began);
         let is_running = !deps.stopping.is_cancelled();
+        let has_store = is_running && self.store == Store::Up && !is_failing;
         PeerStatus {
             node: deps.node.clone(),
             process: deps.env.process,
-            has_database: is_running
-                && self.store == Store::Up
-                && !is_failing
-                && deps.buffer.peers().relay().is_none(),
+            has_database: has_store && deps.buffer.peers().relay().is_none(),
+            has_recovered: has_store && current.is_none(),
             is_candidate: is_running && deps.buffer.is_usable(),
             is_leader: current.is_some_and(|current| current.is_leader),
             position: current.map_or_else(|| self.position(), |current| current.local.position),

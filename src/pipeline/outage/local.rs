@@ -23,11 +23,13 @@ use super::change_log::ChangeLog;
 use super::checkpoints::{Base, Checkpoints, Saved};
 use crate::buffer::{EVENTS_FORMAT, LocalRequest, LocalView};
 use crate::incidents::{quarantine_event, read_events};
-use crate::peers::{BufferedEntry, Cursors, Request, Response, SyncRequest};
+use crate::peers::{BufferedEntry, Cursors, PeerStatus, Request, Response, SyncRequest};
 
 const SYNC_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long messages wait for the peers to learn about them.
 const SHARE_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long paging pauses for a peer that may be paging too. One of the two normally gives way within a second.
+const HANDOVER_WAIT: Duration = Duration::from_secs(5);
 
 /// No command is accepted beyond this many changes. The buffer's size limits the changes that events cause.
 const CHANGES_MAX: usize = 2_000_000;
@@ -48,6 +50,10 @@ pub(super) struct Local {
     pub(super) position: u64,
     pub(super) checkpoints: Checkpoints,
     peers: BTreeMap<String, PeerProgress>,
+    /// The status that each peer reported together with its latest changes.
+    synced_peers: Vec<PeerStatus>,
+    /// Since when a peer has competed for this server's work, in monotonic time.
+    contested_since: Option<Duration>,
     has_shared_open_incidents: bool,
     view_version: u64,
 }
@@ -88,6 +94,8 @@ impl Local {
             position: base.position,
             checkpoints,
             peers: BTreeMap::new(),
+            synced_peers: Vec::new(),
+            contested_since: None,
             has_shared_open_incidents: false,
             // Each server has its own range, so that a client cannot resume one server's stream on another.
             view_version: (1 << 52) | (env.ids.random() >> 44 << 32),
@@ -107,9 +115,29 @@ impl Local {
         self.apply(|state| state.decide(&[], &failures, now, false));
     }
 
-    /// Whether this process is waiting for the outcome of a message.
+    /// Whether this process, or a peer that is still without the database, is waiting for the outcome of a message.
     pub(super) fn is_sending(&self) -> bool {
-        self.state.notify.open_claims().any(|claim| claim.process == self.outage.deps.env.process)
+        let is_peer =
+            |process| self.synced_peers.iter().any(|peer| peer.process == process && !peer.has_recovered);
+        let own = self.outage.deps.env.process;
+        self.state.notify.open_claims().any(|claim| claim.process == own || is_peer(claim.process))
+    }
+
+    /// Whether a peer may have paged since its changes were last fetched.
+    pub(super) fn is_peer_leading(&self) -> bool {
+        self.synced_peers.iter().any(|peer| peer.is_leader)
+            || self.outage.deps.buffer.peers().leader().is_some()
+    }
+
+    /// Whether work must pause because a peer would do the same work. When a partition ends, both sides have each
+    /// other's events and incidents before one of them stops paging.
+    fn awaits_handover(&mut self, work: Work) -> bool {
+        let is_contested = work != Work::Nothing
+            && !mutants::is(Mutant::HandoverSkipped)
+            && self.synced_peers.iter().any(|peer| peer.is_leader || peer.has_recovered);
+        let now = self.outage.monotonic();
+        self.contested_since = is_contested.then(|| self.contested_since.unwrap_or(now));
+        self.contested_since.is_some_and(|since| now < since + HANDOVER_WAIT)
     }
 
     /// Runs one round, and returns whether more work is likely to be waiting.
@@ -120,8 +148,9 @@ impl Local {
         let entries = self.fetch(work != Work::Nothing).await;
         let is_incomplete = self.peers.values().any(|peer| !peer.received.is_empty());
         // Until a peer's changes are complete, this server would repeat what that peer has done.
-        let is_paging = work == Work::Paging && !is_incomplete;
-        let (events, cursors) = self.parse(if is_incomplete { Vec::new() } else { entries });
+        let is_paused = self.awaits_handover(work) || is_incomplete;
+        let is_paging = work == Work::Paging && !is_paused;
+        let (events, cursors) = self.parse(if is_paused { Vec::new() } else { entries });
         let has_events = !events.is_empty();
 
         self.record_outcomes();
@@ -191,11 +220,11 @@ impl Local {
             })
         };
         let responses = buffer.peers().call_all(request, SYNC_TIMEOUT).await;
-        let mut responded = BTreeSet::new();
+        self.synced_peers.clear();
         for response in responses {
             let Response::Sync(response) = response else { continue };
             entries.extend(response.events);
-            responded.insert(response.status.node.clone());
+            self.synced_peers.push(response.status.clone());
             let peer = self.peers.entry(response.status.node).or_default();
             peer.version = Some(response.version);
             peer.received.extend(response.changes);
@@ -207,7 +236,8 @@ impl Local {
             }
         }
         // Start over with a peer that disappeared halfway, so that paging does not wait for it.
-        self.peers.retain(|node, peer| peer.received.is_empty() || responded.contains(node));
+        let has_responded = |node: &str| self.synced_peers.iter().any(|peer| peer.node == node);
+        self.peers.retain(|node, peer| peer.received.is_empty() || has_responded(node));
         entries
     }
 

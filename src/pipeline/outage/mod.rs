@@ -156,11 +156,11 @@ impl Outage {
         loop {
             let mut pause = TICK;
             if buffer.is_usable() && buffer.local().is_none() && is_due() {
+                pause += backoff.next_pause(&*env.ids);
                 let operation = Operation::ReserveNumbers { node: node.as_str().into() };
                 if let Err(error) = commands.submit(Actor::SERVER, None, operation).await {
                     tracing::debug!(%error, "cannot reserve incident numbers yet; will retry");
                 }
-                pause += backoff.next_pause(&*env.ids);
             } else {
                 backoff.reset();
             }

@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::backoff::Backoff;
 use pd_base::clock::within;
 use pd_base::mutants::{self, Mutant};
 use pd_domain::decide::outage::{Change, merge};
@@ -25,6 +26,7 @@ const ENTRY_BYTES: usize = 128 << 10;
 /// A single change that would make an entry larger than this is continued in the next entry.
 const ENTRY_BYTES_MAX: usize = 900 << 10;
 const CHANGES_PER_STEP: usize = 256;
+const CONFLICT_BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(100));
 const STEP_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long sending waits for the notify stage, which may first have to take over from a stopped server.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(8);
@@ -85,6 +87,7 @@ impl Recovery {
     async fn append(&mut self, deps: &Deps) -> Result<(), Error> {
         let (env, log) = (&deps.env, JournalName::incidents());
         let mut changes_max = CHANGES_PER_STEP;
+        let mut backoff = CONFLICT_BACKOFF;
         loop {
             self.replica.follow(&*env.incidents, &log).await?;
             let (facts, merged) = self.decide(deps, changes_max).await?;
@@ -103,7 +106,7 @@ impl Recovery {
                 {
                     // Another server is busy. A smaller entry is decided sooner, and so has a better chance.
                     changes_max = changes_max.div_ceil(2);
-                    env.clock.sleep(env.ids.jitter(Duration::from_millis(20))).await;
+                    env.clock.sleep(backoff.next_pause(&*env.ids)).await;
                     continue;
                 }
                 self.replica.apply(&log, &entry)?;
@@ -162,7 +165,7 @@ impl Recovery {
     }
 }
 
-/// Looks up an incident that was resolved and archived while this server was away.
+/// Looks up an incident that was resolved and archived while this server was cut off.
 async fn find_archived(deps: &Deps, state: &State, change: &Change) -> Result<Option<Incident>, Error> {
     let may_be_archived = |incident: &&Arc<Incident>| {
         incident.number.get() <= state.incidents_total

@@ -11,10 +11,10 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, join_all};
 use pd_base::clock::{SharedClock, within};
 use pd_base::mutex::Mutex;
-use tokio::sync::watch;
 
 pub use self::protocol::{BufferedEntry, Cursors, PeerStatus, Request, Response, SyncRequest, SyncResponse};
 pub use self::relay::{StoreCall, StoreResult};
+use crate::ordered_watch::OrderedWatch;
 
 const PEERS_MAX: usize = 32;
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -41,7 +41,7 @@ struct Shared {
     clock: SharedClock,
     known: Mutex<BTreeMap<String, Peer>>,
     /// The peer through which this server reaches the database, if it cannot do so directly.
-    relay: watch::Sender<Option<String>>,
+    relay: OrderedWatch<Option<String>>,
 }
 
 #[derive(Default)]
@@ -63,7 +63,7 @@ impl Peers {
             network,
             clock,
             known: Mutex::default(),
-            relay: watch::Sender::new(None),
+            relay: OrderedWatch::default(),
         }))
     }
 
@@ -116,11 +116,11 @@ impl Peers {
     }
 
     pub fn relay(&self) -> Option<String> {
-        self.0.relay.borrow().clone()
+        self.0.relay.get()
     }
 
     pub(crate) fn set_relay(&self, node: Option<String>) {
-        self.0.relay.send_replace(node);
+        self.0.relay.set(node);
     }
 
     /// Asks every peer for its status, and tells it this server's address.

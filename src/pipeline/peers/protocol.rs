@@ -62,6 +62,8 @@ pub struct PeerStatus {
     pub process: Uuid,
     /// Whether the server reaches the database directly.
     pub has_database: bool,
+    /// Whether the server works on the database's state, and so pages for the incidents in it.
+    pub has_recovered: bool,
     /// Whether the server could page without the database.
     pub is_candidate: bool,
     /// Whether the server is paging without the database, or is handing that work back.

@@ -84,13 +84,13 @@ fn wrong_response() -> Error {
 
 impl RelayedStore {
     async fn call(&self, log: &JournalName, call: StoreCall) -> Result<StoreResult, Error> {
-        let mut relay = self.peers.0.relay.subscribe();
-        let Some(node) = relay.borrow_and_update().clone() else {
+        let relay = &self.peers.0.relay;
+        let Some(node) = relay.get() else {
             // Do not wait for a hanging connection once there is another way.
             return tokio::select! {
                 biased;
                 result = call.run(&*self.direct, log) => result,
-                _ = relay.changed() => Err(unknown_outcome("the database is not responding")),
+                () = relay.wait_for(Option::is_some) => Err(unknown_outcome("the database is not responding")),
             };
         };
         match self.peers.call(&node, Request::Store(log.clone(), call), TIMEOUT).await {

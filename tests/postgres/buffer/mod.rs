@@ -4,6 +4,7 @@ mod providers;
 mod released;
 mod responders;
 mod several_servers;
+mod webhooks;
 
 use pd_kit::database_outage::wait_for_recovery;
 use pd_kit::mocks::proxy::Front;
@@ -222,7 +223,10 @@ fn acknowledged_alert_pages_again_if_retriggered_on_peer_during_outage() {
     assert_eq!(triggered(&second), "");
 
     setup.rig.up();
-    setup.wait_for_output("pd show 1", "resolved and fired again during a database outage");
+    setup.wait_for_output(
+        "pd show 1",
+        "still firing, although the incident was resolved during a database outage",
+    );
     assert_contains_all(&triggered(&setup.rig), &["disk of db1"]);
 }
 

@@ -15,6 +15,7 @@ use pd_pipeline::intake_journal;
 use pd_pipeline::notify::transport::Message;
 use pd_sources::events_v2;
 use pd_store::journal::{Entry, JournalStore as _, ReadResult, Seq};
+use uuid::Uuid;
 
 use super::Checker;
 use super::journal_observer::ready_result;
@@ -41,6 +42,8 @@ pub(crate) struct BufferChecks {
     pages: BTreeMap<String, Vec<SentPage>>,
     /// The title that each incident number had in pages.
     titles: BTreeMap<IncidentNumber, Arc<str>>,
+    /// Whether the database failed before every server had reserved its first numbers, so that numbers may change.
+    pub(crate) lacks_reservation: bool,
     /// The notes that were confirmed, and when they were written.
     expected_notes: BTreeMap<String, Duration>,
     /// The latest version of every incident that the store has had.
@@ -71,6 +74,7 @@ impl BufferChecks {
             buffered: BTreeMap::new(),
             pages: BTreeMap::new(),
             titles: BTreeMap::new(),
+            lacks_reservation: false,
             expected_notes: BTreeMap::new(),
             stored: BTreeMap::new(),
             last_activity: Duration::ZERO,
@@ -97,7 +101,9 @@ impl BufferChecks {
         self.stored.extend(state.incidents.clone());
         let mut violations = Vec::new();
         for (number, title) in &self.titles {
-            if self.stored.get(number).is_none_or(|incident| incident.title != *title) {
+            if !self.lacks_reservation
+                && self.stored.get(number).is_none_or(|incident| incident.title != *title)
+            {
                 violations.push(format!("#{number} was paged as `{title}`, but is not stored as that"));
             }
         }
@@ -186,10 +192,16 @@ impl Checker {
             let page = SentPage { id, number, machine, at, channel, user: message.to.recipient.user(), to };
             self.buffers.pages.entry(key).or_default().push(page);
             let earlier = self.buffers.titles.insert(number, Arc::clone(&incident.title));
-            if let Some(earlier) = earlier.filter(|earlier| *earlier != incident.title) {
+            if let Some(earlier) =
+                earlier.filter(|earlier| *earlier != incident.title && !self.buffers.lacks_reservation)
+            {
                 self.fail(trace, format!("#{number} is both `{earlier}` and `{}`", incident.title));
             }
         }
+    }
+
+    pub(crate) fn record_local_send(&mut self, process: Uuid, message: &Message) {
+        self.messages.end_claim(process, id_of(message));
     }
 
     pub(crate) fn check_canary_paged(&mut self, trace: &Trace, key: &str) {
@@ -200,6 +212,14 @@ impl Checker {
 
     pub(crate) fn kept_incident(&self, number: IncidentNumber) -> IncidentNumber {
         self.incidents.state().without_duplicates(&[number])[0]
+    }
+
+    /// Returns the number of triggers that the stored incidents show for a dedup key.
+    pub(crate) fn counted_triggers(&self, key: &str) -> u64 {
+        let mut incidents = self.buffers.stored.clone();
+        incidents.extend(self.incidents.state().incidents.clone());
+        let alerts = incidents.values().flat_map(|incident| &incident.alerts);
+        alerts.filter(|alert| alert.dedup_key.as_str() == key).map(|alert| alert.events).sum()
     }
 
     pub(crate) fn has_open_alert(&self, key: &str) -> bool {

@@ -11,6 +11,7 @@ use pd_domain::incident::{NotifyOutcome, PageId, Status};
 use pd_domain::notification::id::NotificationId;
 use pd_domain::notification::page::UserPaged;
 use pd_domain::notification::progress::PageTransfer;
+use pd_domain::notification::progress::ReplacedPages;
 use pd_domain::notify::Fact;
 use pd_domain::notify::state::State;
 use pd_domain::state::State as IncidentsState;
@@ -32,6 +33,8 @@ pub(super) struct MessageChecks {
     accepted: BTreeMap<NotificationId, u32>,
     /// Messages that providers accepted from a server without the database. Their results may be stored later.
     accepted_in_outage: BTreeSet<NotificationId>,
+    /// The incidents in those messages. Without a stored claim, a bundle's other IDs are unknown.
+    bundled_in_outage: BTreeSet<(Option<IncidentNumber>, Channel)>,
     /// Number of times that each notification was handed to a provider.
     handed: BTreeMap<NotificationId, u32>,
     /// Notifications that were handed to a provider during the period that a restore rolled back.
@@ -124,13 +127,22 @@ impl MessageChecks {
                 let wrong = ids.iter().find(|id| !is_planned(id));
                 wrong.map(|id| format!("notification {id} is claimed, but is not waiting"))
             }
-            Fact::NotificationEnded { id, outcome, .. } => {
+            Fact::NotificationEnded { id, outcome, number, channel, .. } => {
                 if !state.notifications.contains_key(id) {
                     return Some(format!("notification {id} ends, but was not open"));
                 }
                 let sent = matches!(outcome, NotifyOutcome::Sent { .. });
-                (sent && !self.accepted.contains_key(id) && !self.accepted_in_outage.contains(id))
+                let was_accepted = self.accepted.contains_key(id)
+                    || self.accepted_in_outage.contains(id)
+                    || self.bundled_in_outage.contains(&(*number, *channel));
+                (sent && !was_accepted)
                     .then(|| format!("notification {id} is recorded as sent, but no provider accepted it"))
+            }
+            // Both sides of a partition have worked on the incident, and each may send its own copy of a message.
+            Fact::PagesTransferred(transfer) if transfer.replaces == ReplacedPages::Escalation => {
+                let copies = self.accepted.extract_if(.., |id, _| transfer.continued.contains(&id.page()));
+                self.accepted_in_outage.extend(copies.map(|(id, _)| id));
+                None
             }
             Fact::NotificationPostponed { ids, .. } => {
                 let wrong = ids.iter().find(|id| {
@@ -184,6 +196,11 @@ impl MessageChecks {
         stale.map(describe).into_iter().collect()
     }
 
+    /// Keeps a retry during a database outage from being mistaken for the attempt whose claim is in the journal.
+    pub(super) fn end_claim(&mut self, process: Uuid, id: NotificationId) {
+        self.claims.remove(&(id, process));
+    }
+
     /// Checks a message that a provider has just accepted.
     pub(super) fn check_accepted(
         &mut self,
@@ -193,6 +210,10 @@ impl MessageChecks {
     ) -> Vec<String> {
         let Some(claim) = self.claims.get(&(id_of(message), process)) else {
             self.accepted_in_outage.insert(id_of(message));
+            if message.about().len() > 1 {
+                self.bundled_in_outage
+                    .extend(message.about().iter().map(|about| (Some(about.incident.number), channel)));
+            }
             return Vec::new();
         };
         // A message that was in flight during a restore is counted but not reported as a violation, because the

@@ -224,16 +224,16 @@ fn is_retry(draft: &mut Draft, event: &Event) -> bool {
 fn quarantine(draft: &mut Draft, event: &Event, reason: String) {
     let address = event.address;
     let at = draft.now;
-    if event.action != EventAction::Trigger {
-        return draft.emit(Fact::InputQuarantined { address, command: false, reason: reason.into(), at });
-    }
     let dedup_key = Some(DedupKey::new(reason.as_str()));
     let trigger =
         event.digest.as_ref().map(|excerpt| FailedTrigger { summary: excerpt.summary.clone(), dedup_key });
-    lifecycle::quarantine(
-        draft,
-        &Poison { routing_key: Some(event.routing_key), trigger, ..Poison::new(address, reason) },
-    );
+    let poison =
+        Poison { routing_key: Some(event.routing_key), trigger, ..Poison::new(address, reason.clone()) };
+    let (_, incident_key) = lifecycle::title_and_key(&poison);
+    if event.action != EventAction::Trigger || replay::was_quarantine_resolved(draft, &incident_key, event) {
+        return draft.emit(Fact::InputQuarantined { address, command: false, reason: reason.into(), at });
+    }
+    lifecycle::quarantine(draft, &poison);
 }
 
 /// Raises the incident's urgency if a repeated trigger is more severe than the alert was. Returns whether it is

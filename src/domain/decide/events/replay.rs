@@ -1,5 +1,6 @@
 //! Special paging rules for events that are replayed from an outage buffer.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::mutants::{self, Mutant};
@@ -74,6 +75,19 @@ fn is_in_timeline(draft: &Draft, position: AlertPosition, event: &Event) -> bool
         }
     });
     has_effect && draft.state.is_replayed(event.address)
+}
+
+/// Whether a replayed trigger was already quarantined during the outage, in an incident that has been resolved.
+pub(super) fn was_quarantine_resolved(draft: &Draft, incident_key: &DedupKey, event: &Event) -> bool {
+    /// Resolved incidents are not indexed by key. Beyond this many, the trigger pages again.
+    const SEARCHED_MAX: usize = 1_000;
+    let covers_event = |incident: &Arc<Incident>| {
+        incident.incident_key.as_ref() == Some(incident_key)
+            && !incident.is_open()
+            && event.accepted_at <= incident.created_at.max(incident.status_changed_at.minus(CLOCK_SKEW_MAX))
+    };
+    draft.state.is_replayed(event.address)
+        && draft.state.incidents.values().rev().take(SEARCHED_MAX).any(covers_event)
 }
 
 /// Returns how long to delay the first page for a replayed alert, in case its resolve event arrives in one of the

@@ -6,7 +6,7 @@ use pd_base::time::Timestamp;
 use crate::command::CommandOutput;
 use crate::decide::draft::Draft;
 use crate::fact::{Fact, PublishedEvent};
-use crate::id::{ObjectId, TeamId};
+use crate::id::{IncidentNumber, ObjectId, TeamId};
 use crate::incident::NotifyOutcome;
 use crate::incident::event_type::{ArchivedEvent, IncidentEvent};
 use crate::notification::purpose::Purpose;
@@ -38,7 +38,10 @@ pub(crate) fn decide(draft: &mut Draft, before: &State) {
             DiffItem::Remove(..) => continue,
         };
         let teams: Vec<TeamId> = state.teams.referrers(new.policy).map(|team| team.id).collect();
-        for event in IncidentEvent::since(old, new) {
+        for mut event in IncidentEvent::since(old, new) {
+            if state.outages.can_diverge() {
+                event.at = new.log_entry(event.entry).map(|entry| entry.at);
+            }
             let wants = |(_, subscriber): &&(ObjectId, &dyn Subscriber)| {
                 subscriber.wants(event.what, new.service, &teams)
             };
@@ -67,6 +70,14 @@ pub(crate) fn archived_event(draft: &mut Draft, archived: &ArchivedEvent) -> Com
         draft.emit(Fact::EventsPublished { to, events, first: draft.next_page_id(), at: draft.now });
     }
     CommandOutput::Changed
+}
+
+/// Publishes an incident's status again, because a server that was cut off has published a different one since.
+pub(crate) fn repeat_status(draft: &mut Draft, number: IncidentNumber) {
+    let Some(incident) = draft.incident(number) else { return };
+    let Some(event) = IncidentEvent::repeat_status(incident) else { return };
+    let repeated = ArchivedEvent { number, service: incident.service, policy: incident.policy, event };
+    archived_event(draft, &repeated);
 }
 
 /// Returns the enabled subscribers that want this event.

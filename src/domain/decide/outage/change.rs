@@ -11,6 +11,7 @@ use crate::command::CommandResult;
 use crate::fact::Fact;
 use crate::id::{ContactMethodId, HeartbeatId, IncidentNumber, UserId};
 use crate::incident::Incident;
+use crate::incident::action::LastAction;
 use crate::notification::id::NotificationId;
 use crate::notification::progress::OpenPage;
 use crate::notification::reply::conversation::{DecidedReply, SentMessage};
@@ -32,6 +33,8 @@ pub enum Change {
     Command(CommandRecord, CommandResult),
     /// A user has texted STOP or START.
     Consent(UserId, ContactMethodId, ConsentChange),
+    /// What a user would undo. It refers to pages by their local IDs, so the database does not take it.
+    Action(Arc<LastAction>),
 }
 
 /// One server's version of an incident, with the pages that are not finished.
@@ -50,6 +53,7 @@ pub enum ChangeKey {
     Reply(Timestamp, Option<UserId>, Option<Arc<str>>),
     Command(Uuid),
     Consent(ContactMethodId),
+    Action(UserId),
 }
 
 impl Change {
@@ -61,6 +65,7 @@ impl Change {
             Self::Reply(reply) => ChangeKey::Reply(reply.at, reply.result.user, reply.id.clone()),
             Self::Command(record, _) => ChangeKey::Command(record.id),
             Self::Consent(_, method, _) => ChangeKey::Consent(*method),
+            Self::Action(action) => ChangeKey::Action(action.by),
         }
     }
 
@@ -87,6 +92,12 @@ impl Change {
             // Wait for the outcome, because a message that the provider rejects cannot be taken back from peers.
             Fact::MessageNoted(note) if !note.ends.is_empty() => {
                 Some(Self::Message(note.user, note.message.clone()?))
+            }
+            Fact::MessageUndelivered { user, contact_method, receipt } => {
+                let message = state.conversations.messages_to(*user).find(|message| {
+                    message.contact_method == *contact_method && message.receipt() == Some(receipt)
+                })?;
+                Some(Self::Message(*user, Arc::clone(message)))
             }
             Fact::AnswerDecided(reply) => Some(Self::Reply(Arc::clone(reply))),
             Fact::CommandJudged { id, at, idempotency_key, verdict } => {

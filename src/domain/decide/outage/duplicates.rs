@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use pd_base::time::Timestamp;
 
-use super::reconcile::progress;
+use super::reconcile::{keep_snooze, progress};
 use super::timelines;
 use crate::access::actor::Agent;
 use crate::decide::draft::Draft;
@@ -101,14 +101,24 @@ fn resolved_elsewhere(state: &State, alert: &Alert, other: Option<&Incident>) ->
         let twin = incident.alerts.iter().rfind(|twin| has_same_key(twin, alert) && twin.moved.is_none())?;
         let (by, at) = (incident.status_changed_by, twin.resolved_at?);
         let has_seen_trigger = twin.latest_at == alert.latest_at || twin.latest_at > certainly_later;
-        let is_later_action = by.user().is_some() && at > certainly_later;
+        let is_later_action =
+            by.user().is_some() && at > certainly_later && !is_successor(state, alert, incident.number);
         (!incident.is_open() && (has_seen_trigger || is_later_action)).then_some((by, at))
     };
     let closed = state.closed_incidents(alert.integration, &alert.dedup_key).map(|incident| &**incident);
     closed.chain(other).find_map(resolve_in)
 }
 
-fn has_same_key(first: &Alert, second: &Alert) -> bool {
+/// Whether the alert fired after some server had resolved this incident. It is then a new problem, and resolving the
+/// incident once more through another server must not close it.
+fn is_successor(state: &State, alert: &Alert, earlier: IncidentNumber) -> bool {
+    state.incidents.get(&earlier).into_iter().flat_map(|incident| &incident.timeline).any(|entry| {
+        matches!(entry.what, LogEntryKind::Resolved { .. } | LogEntryKind::AlertResolved { .. })
+            && entry.at <= alert.created_at.plus(CLOCK_SKEW_MAX)
+    })
+}
+
+pub(super) fn has_same_key(first: &Alert, second: &Alert) -> bool {
     (first.integration, &first.dedup_key) == (second.integration, &second.dedup_key)
 }
 
@@ -137,6 +147,7 @@ fn combine(draft: &mut Draft, first: IncidentNumber, second: IncidentNumber) {
     }
     let (number, into, by) = (duplicate.number, kept.number, Agent::Service(duplicate.service));
     let is_empty = !duplicate.alerts.iter().any(Alert::is_open);
+    keep_snooze(&mut kept, &duplicate);
     replace(draft, duplicate);
     if is_empty {
         events::resolve(draft, number, by, ResolveReason::Merged { into });
@@ -153,10 +164,13 @@ fn acknowledge_merge_target(draft: &mut Draft, theirs: &Incident, acted_at: Time
     let Some(&Status::Resolved { reason: ResolveReason::Merged { into }, .. }) = status else { return };
     let is_same_problem = draft.open_incident(into).is_some_and(|target| {
         let was_seen = |alert: &Alert| theirs.alerts.iter().any(|seen| has_same_key(seen, alert));
-        target.status == Status::Triggered
-            && target.urgency == theirs.urgency
+        let is_untouched = target.status == Status::Triggered
             && target.status_changed_at <= acted_at
-            && timelines::last_intervention(&target.timeline) < Some(acted_at)
+            && timelines::last_intervention(&target.timeline) < Some(acted_at);
+        let lacks_snooze =
+            theirs.snoozed && target.status == Status::Acknowledged && target.unacknowledge_at.is_none();
+        (is_untouched || lacks_snooze)
+            && target.urgency == theirs.urgency
             && target.alerts.iter().all(was_seen)
     });
     if !is_same_problem {

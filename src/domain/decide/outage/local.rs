@@ -22,7 +22,7 @@ use crate::evolve::change_incident;
 use crate::fact::{Fact, FactName};
 use crate::id::{IncidentNumber, UserId};
 use crate::incident::PageState;
-use crate::incident::action::ActionKind;
+use crate::incident::action::{ActionKind, LastAction};
 use crate::notification::reply::poll::Owner;
 use crate::notify;
 use crate::notify::input::Input as NotifyInput;
@@ -142,13 +142,29 @@ impl LocalState {
             let at = now.max(before.plus(Duration::from_millis(1)));
             change_incident(Arc::make_mut(&mut step.state.incidents), number, at, |_| ());
         }
+        let actions = &step.state.incidents.last_actions;
+        for user in changed_keys(&self.incidents.last_actions, actions) {
+            step.changes.extend(actions.get(&user).cloned().map(Change::Action));
+        }
         step.with_incidents_changed_since(self)
     }
 
     /// Applies a change that a peer or an earlier process made.
     pub fn merge(&self, change: &Change, now: Timestamp) -> Step {
+        if let Change::Action(action) = change {
+            return self.merge_action(action);
+        }
         let decision = merge(&self.incidents, change, None, now);
         self.exchange_facts(decision, Vec::new(), now, INPUTS_ONLY).with_incidents_changed_since(self)
+    }
+
+    fn merge_action(&self, action: &Arc<LastAction>) -> Step {
+        let mut step = Step { state: self.clone(), changes: Vec::new(), notify_facts: Vec::new() };
+        if self.incidents.last_actions.get(&action.by).is_none_or(|ours| ours.at < action.at) {
+            Arc::make_mut(&mut step.state.incidents).last_actions.insert(action.by, Arc::clone(action));
+            step.changes.push(Change::Action(Arc::clone(action)));
+        }
+        step
     }
 
     /// Completes the pages that were on their way from one stage to the other when the database failed.

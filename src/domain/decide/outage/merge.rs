@@ -22,7 +22,7 @@ use crate::incident::{
     Alert, CancelReason, EscalateReason, Incident, LogEntry, LogEntryKind, PageId, PageState, ResolveReason,
 };
 use crate::notification::progress::{OpenPage, PageTransfer, ReplacedPages};
-use crate::notification::reply::conversation::{MessageNote, SentMessage};
+use crate::notification::reply::conversation::{Delivery, MessageNote, SentMessage};
 use crate::service::heartbeat::{Health, HeartbeatState};
 use crate::state::{CommandRecord, State};
 use crate::system::outage::HandledTriggers;
@@ -40,6 +40,8 @@ pub fn merge(state: &State, change: &Change, archived: Option<&Incident>, now: T
         Change::Heartbeat(id, beat) => merge_heartbeat(&mut draft, *id, beat),
         Change::Message(user, message) => merge_message(&mut draft, *user, message),
         Change::Consent(user, method, consent) => merge_consent(&mut draft, *user, *method, *consent),
+        // Only `LocalState::merge` applies these.
+        Change::Action(_) => {}
         Change::Reply(reply) => {
             if !state.conversations.replies_from(reply.result.user).any(|known| known == reply) {
                 draft.emit(Fact::AnswerDecided(Arc::clone(reply)));
@@ -93,6 +95,8 @@ fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: Option<&Inci
             Arc::make_mut(incident).status = theirs.status.clone();
         }
         reopen(draft, AlertPosition { number, index });
+    } else if result.has_outdated_event {
+        publish::repeat_status(draft, number);
     }
     resolve_if_no_alert_is_open(draft, number);
     duplicates::settle(draft, &theirs, &result.added, &overlapping);
@@ -170,8 +174,9 @@ fn remember_triggers(draft: &mut Draft, ours: Option<&Incident>, theirs: &Incide
             alert: position,
             first_at: alert.created_at.min(merged.created_at),
             latest_at: known.as_ref().map_or(latest_at, |known| known.latest_at.max(latest_at)),
-            pending: known.map_or(0, |known| known.pending) + added,
-            merged_at: draft.now,
+            pending: known.as_ref().map_or(0, |known| known.pending) + added,
+            // The state tracks the latest of these times, so a slower clock must not set one back.
+            merged_at: known.map_or(draft.now, |known| known.merged_at.max(draft.now)),
         })));
     }
 }
@@ -196,7 +201,11 @@ fn transfer_pages(draft: &Draft, result: &mut Reconciled, pages: &[OpenPage]) ->
     };
     let mut pages: Vec<_> = pages.iter().filter(is_continued).cloned().collect();
     for open in &mut pages {
-        open.id = renumber(open.id, open.page.settled);
+        let id = renumber(open.id, open.page.settled);
+        if id != open.id {
+            open.page.original_id.get_or_insert(open.id);
+            open.id = id;
+        }
         open.page.number = Some(result.incident.number);
     }
     if replaces != ReplacedPages::None {
@@ -208,9 +217,14 @@ fn transfer_pages(draft: &Draft, result: &mut Reconciled, pages: &[OpenPage]) ->
         pages.clear();
     }
     let number = result.incident.number;
-    let removal = PageTransfer { number, replaces, pages: Vec::new(), pages_total };
-    let addition =
-        |pages: &[OpenPage]| PageTransfer { replaces: ReplacedPages::None, pages: pages.to_vec(), ..removal };
+    let continued = pages.iter().map(|open| open.id).collect();
+    let removal = PageTransfer { number, replaces, continued, pages: Vec::new(), pages_total };
+    let addition = |pages: &[OpenPage]| PageTransfer {
+        replaces: ReplacedPages::None,
+        continued: Vec::new(),
+        pages: pages.to_vec(),
+        ..removal
+    };
     let additions: Vec<_> = pages.chunks(PAGES_PER_FACT).map(addition).collect();
     (replaces != ReplacedPages::None).then_some(removal).into_iter().chain(additions).collect()
 }
@@ -244,7 +258,11 @@ fn merge_heartbeat(draft: &mut Draft, id: HeartbeatId, theirs: &HeartbeatState) 
 }
 
 fn merge_message(draft: &mut Draft, user: UserId, theirs: &Arc<SentMessage>) {
-    let progress = |message: &SentMessage| (message.at, message.receipt().is_some());
+    let progress = |message: &SentMessage| match message.delivery {
+        Delivery::Unconfirmed => (message.at, 0),
+        Delivery::Accepted(_) => (message.at, 1),
+        Delivery::Undelivered(_) => (message.at, 2),
+    };
     let state = &draft.state;
     let is_known = |ours: &Arc<SentMessage>| ours.id == theirs.id && progress(ours) >= progress(theirs);
     if state.users.contains_key(&user) && !state.conversations.messages_to(user).any(is_known) {

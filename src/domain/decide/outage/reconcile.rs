@@ -7,9 +7,10 @@
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
+use super::duplicates::has_same_key;
 use super::timelines;
 use crate::event::source_order::CLOCK_SKEW_MAX;
-use crate::incident::{Alert, Incident, LogEntry, LogEntryKind};
+use crate::incident::{Alert, Incident, LogEntry, LogEntryKind, NotifyOutcome, Status};
 use crate::notification::progress::ReplacedPages;
 
 pub(super) struct Reconciled {
@@ -22,6 +23,8 @@ pub(super) struct Reconciled {
     pub(super) replaced_pages: ReplacedPages,
     /// An alert that triggered on our side after their side had resolved the incident.
     pub(super) fired_again: Option<u32>,
+    /// Whether the last event that webhook subscribers got may show a status that the merge has overruled.
+    pub(super) has_outdated_event: bool,
 }
 
 pub(super) fn reconcile(ours: Option<&Incident>, theirs: &Incident) -> Reconciled {
@@ -32,6 +35,7 @@ pub(super) fn reconcile(ours: Option<&Incident>, theirs: &Incident) -> Reconcile
             alert_indexes: (0..).map(Some).take(theirs.alerts.len()).collect(),
             replaced_pages: ReplacedPages::All,
             fired_again: None,
+            has_outdated_event: false,
         };
     };
     let (mut alerts, alert_indexes) = combine_alerts(ours, theirs);
@@ -69,6 +73,9 @@ pub(super) fn reconcile(ours: Option<&Incident>, theirs: &Incident) -> Reconcile
     for entry in only_loser.iter().filter(|entry| !timelines::is_superseded(entry, only_winner)) {
         copy_edit(&mut incident, loser, entry);
     }
+    if only_loser.iter().any(|entry| matches!(entry.what, LogEntryKind::Snoozed { .. })) {
+        keep_snooze(&mut incident, loser);
+    }
     if !incident.is_open() {
         for alert in alerts.iter_mut().filter(|alert| alert.is_open()) {
             alert.resolved_at = Some(incident.status_changed_at);
@@ -83,17 +90,49 @@ pub(super) fn reconcile(ours: Option<&Incident>, theirs: &Incident) -> Reconcile
         (true, false) => ReplacedPages::Escalation,
         (true, true) => ReplacedPages::All,
     };
-    Reconciled { incident, added: only_theirs, alert_indexes, replaced_pages, fired_again }
+    let has_outdated_event = winner.status.as_str() != loser.status.as_str()
+        && timelines::last_event(only_loser).map(|at| at.plus(CLOCK_SKEW_MAX))
+            > timelines::last_event(only_winner);
+    Reconciled {
+        incident,
+        added: only_theirs,
+        alert_indexes,
+        replaced_pages,
+        fired_again,
+        has_outdated_event,
+    }
+}
+
+/// An acknowledgment does not cancel a snooze, so whoever snoozed `other` still expects to be paged again.
+pub(super) fn keep_snooze(incident: &mut Incident, other: &Incident) {
+    let Some(until) = other.unacknowledge_at.filter(|_| other.snoozed) else { return };
+    let pages_sooner = incident.unacknowledge_at.is_some_and(|at| at <= until);
+    if incident.status == Status::Acknowledged && !incident.snoozed && !pages_sooner {
+        incident.unacknowledge_at = Some(until);
+        incident.snoozed = true;
+        incident.remind_at = None;
+    }
 }
 
 /// Ranks how far the response has come. `entries` are those that the other side does not have.
 pub(super) fn progress(incident: &Incident, entries: &[LogEntry]) -> impl Ord + use<> {
     let last_message = entries.iter().rfind(|entry| matches!(entry.what, LogEntryKind::Notified { .. }));
+    // A later failure must not outrank a sent message, which the other side's pages would send again.
+    let last_sent = entries.iter().rfind(|entry| {
+        matches!(
+            entry.what,
+            LogEntryKind::Notified {
+                outcome: NotifyOutcome::Sent { .. } | NotifyOutcome::Undelivered { .. },
+                ..
+            }
+        )
+    });
     let escalation = &incident.escalation;
     (
         timelines::last_intervention(entries).filter(|_| !mutants::is(Mutant::MergeIgnoresActions)),
         (escalation.round, escalation.level, escalation.reached),
         incident.acted.as_ref().map(|acted| acted.at),
+        last_sent.map(|entry| entry.at),
         last_message.map(|entry| entry.at),
     )
 }
@@ -114,7 +153,7 @@ fn combine_alerts(ours: &Incident, theirs: &Incident) -> (Vec<Alert>, Vec<Option
     for (their_index, their_alert) in theirs.alerts.iter().enumerate() {
         let is_same = |index: &usize| {
             alerts.get(*index).is_some_and(|alert| {
-                (alert.integration, &alert.dedup_key) == (their_alert.integration, &their_alert.dedup_key)
+                has_same_key(alert, their_alert)
                     && (alert.created_at == their_alert.created_at
                         || (alert.is_open() && their_alert.is_open()))
             })

@@ -7,12 +7,14 @@ use std::time::Duration;
 use pd_base::time::Timestamp;
 
 use crate::access::actor::Agent;
-use crate::incident::{LogEntry, LogEntryKind as Kind, UnacknowledgeReason};
+use crate::incident::event_type::EventType;
+use crate::incident::{LogEntry, LogEntryKind as Kind, ResolveReason, UnacknowledgeReason};
 
 /// If each side has the same note within this time, a client has retried one request through another server.
+/// Both sides also find the same duplicates when they reconnect.
 const RETRY_WITHIN: Duration = Duration::from_mins(2);
 
-/// Rewrites their timeline in our terms: with our alert indexes, and with our version of each note and link.
+/// Rewrites their timeline in our terms: with our alert indexes, and with our version of each note, link and merge.
 pub(super) fn align(theirs: &[LogEntry], alert_indexes: &[Option<u32>], ours: &[LogEntry]) -> Vec<LogEntry> {
     let align_entry = |entry: &LogEntry| {
         let mut entry = entry.clone();
@@ -21,7 +23,11 @@ pub(super) fn align(theirs: &[LogEntry], alert_indexes: &[Option<u32>], ours: &[
             | Kind::AlertAdded { alert }
             | Kind::AlertResolved { alert }
             | Kind::Reopened { alert } => *alert = (*alert_indexes.get(*alert as usize)?)?,
-            Kind::Annotated { .. } | Kind::Linked { .. } | Kind::StatusUpdated { .. } => {
+            Kind::Annotated { .. }
+            | Kind::Linked { .. }
+            | Kind::StatusUpdated { .. }
+            | Kind::MergedFrom { .. }
+            | Kind::Resolved { reason: ResolveReason::Merged { .. } } => {
                 let is_ours = |known: &&LogEntry| is_version_of(known, &entry) && !theirs.contains(known);
                 if !ours.contains(&entry)
                     && let Some(known) = ours.iter().find(is_ours)
@@ -105,8 +111,18 @@ pub(super) fn is_superseded(entry: &LogEntry, others: &[LogEntry]) -> bool {
             .any(|other| discriminant(&other.what) == discriminant(&entry.what) && other.at > entry.at)
 }
 
+/// Returns the time of the last entry that webhook subscribers were told about.
+pub(super) fn last_event(entries: &[LogEntry]) -> Option<Timestamp> {
+    entries.iter().filter(|entry| EventType::of(&entry.what).is_some()).map(|entry| entry.at).max()
+}
+
 pub(super) fn last_intervention(entries: &[LogEntry]) -> Option<Timestamp> {
-    entries.iter().filter(|entry| is_intervention(entry)).map(|entry| entry.at).max()
+    // The end of a snooze counts only if the other side does not know the snooze, and so would not end it.
+    let since_snooze = entries.iter().skip_while(|entry| !matches!(entry.what, Kind::Snoozed { .. }));
+    let snooze_ends = since_snooze.filter(|entry| {
+        matches!(entry.what, Kind::Unacknowledged { reason: UnacknowledgeReason::SnoozeEnded, .. })
+    });
+    entries.iter().filter(|entry| is_intervention(entry)).chain(snooze_ends).map(|entry| entry.at).max()
 }
 
 /// Whether a responder or an alert source changed who is paged. The other side's timers would not do the same.

@@ -127,7 +127,7 @@ fn fallback_user(draft: &Draft) -> Option<UserId> {
 
 /// Returns the title and key of the incident for a quarantined input. Each trigger gets a separate incident, titled
 /// with the trigger's summary, so that the page shows what is broken.
-fn title_and_key(poison: &Poison) -> (Arc<str>, DedupKey) {
+pub(crate) fn title_and_key(poison: &Poison) -> (Arc<str>, DedupKey) {
     let Some(trigger) = &poison.trigger else {
         return ("pd quarantined an input that it could not process".into(), DedupKey::new(POISON_KEY));
     };

@@ -5,4 +5,4 @@ mod conversations;
 mod notices;
 mod replies;
 mod reply_scenario;
-mod webhook_events;
+pub(super) mod webhook_events;

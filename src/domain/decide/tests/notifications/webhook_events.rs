@@ -93,7 +93,7 @@ fn held_incident_emits_no_events() {
     }
 }
 
-fn subscription(scope: Scope, events: &[&str]) -> WebhookSubscription {
+pub(crate) fn subscription(scope: Scope, events: &[&str]) -> WebhookSubscription {
     WebhookSubscription {
         id: ObjectId::FIRST,
         description: "hook".into(),
@@ -161,7 +161,7 @@ fn subscription_receives_only_selected_events_in_its_scope() {
     let trigger = world.event(EventAction::Trigger, "db", 1, Duration::ZERO);
     let facts = world.decide(&[trigger]);
     expected.sort();
-    let triggered = Purpose::Event(IncidentEvent { what: EventType::Triggered, entry: 0, part: 0 });
+    let triggered = Purpose::Event(IncidentEvent { what: EventType::Triggered, entry: 0, part: 0, at: None });
     assert_eq!(published(&facts), [(expected, vec![triggered])]);
 }
 

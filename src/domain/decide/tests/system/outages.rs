@@ -4,17 +4,23 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pd_base::mutants::{self, Mutant};
 use proptest::prelude::*;
 use uuid::Uuid;
 
+use crate::command::stored_object::StoredObject;
 use crate::command::{IncidentChange, Operation, ServiceChange, StatusChange};
 use crate::decide::input::Input;
 use crate::decide::outage::{Change, ChangeKey, LocalState, check_operation, merge};
+use crate::decide::tests::notifications::webhook_events::subscription;
 use crate::decide::tests::world::World;
-use crate::evolve::snapshot;
+use crate::event::{Event, EventAction};
+use crate::evolve::{evolve, snapshot};
 use crate::fact::Fact;
+use crate::id::IncidentNumber;
+use crate::incident::event_type::{EventType, IncidentEvent};
 use crate::incident::{Incident, LogEntryKind, ResolveReason, Status};
+use crate::notification::purpose::Purpose;
+use crate::notification::webhook::Scope;
 use crate::service::Grouping;
 
 const LIVE_INTAKE: u128 = 1;
@@ -31,6 +37,7 @@ struct Outage {
     servers: BTreeMap<&'static str, Server>,
     notes: usize,
     pages_in_recovery: usize,
+    events_in_recovery: Vec<EventType>,
 }
 
 impl Outage {
@@ -39,7 +46,13 @@ impl Outage {
         for node in ["a", "b"] {
             world.accepts(None, Operation::ReserveNumbers { node: node.into() });
         }
-        Self { world, servers: BTreeMap::new(), notes: 0, pages_in_recovery: 0 }
+        Self {
+            world,
+            servers: BTreeMap::new(),
+            notes: 0,
+            pages_in_recovery: 0,
+            events_in_recovery: Vec::new(),
+        }
     }
 
     /// Runs steps such as `a trigger`, ten seconds apart. `db` is a server that has the database. `cut` cuts off `a`
@@ -72,11 +85,20 @@ impl Outage {
         let state = server.as_ref().map_or(&world.state, |server| &server.state.incidents);
         let open =
             state.open_alerts.iter().find(|((_, open), _)| open.as_str() == key).map(|(_, number)| *number);
+        let open = open.or(state.open_keys.values().next().copied());
         let intake = if server.is_some() { node.as_bytes()[0].into() } else { LIVE_INTAKE };
         let inputs = match (action, open) {
             ("trigger" | "resolve", _) => {
                 vec![world.event(action.parse().unwrap(), key, intake, Duration::ZERO)]
             }
+            ("typo", _) => {
+                let Input::Event(event) = world.event(EventAction::Trigger, key, intake, Duration::ZERO)
+                else {
+                    unreachable!()
+                };
+                vec![Input::Event(Event { routing_key: "f".repeat(32).parse().unwrap(), ..event })]
+            }
+            ("undo", _) => vec![world.command(Some("ann"), Operation::Undo)],
             ("timeout", _) => {
                 world.now = world.now.plus(Duration::from_mins(30));
                 Vec::new()
@@ -88,6 +110,14 @@ impl Outage {
                     Some("ann"),
                     Operation::AddNote { incident, content: self.notes.to_string().into() },
                 )]
+            }
+            ("snooze", Some(number)) => {
+                let snooze = Operation::Snooze {
+                    incidents: vec![number],
+                    duration: Duration::from_mins(20),
+                    if_open: false,
+                };
+                vec![world.command(Some("ann"), snooze)]
             }
             ("escalate", Some(number)) => {
                 let change = IncidentChange { escalation_level: Some(2), ..IncidentChange::of(number) };
@@ -152,6 +182,14 @@ impl Outage {
         }
         facts.extend(world.decide(&replay));
         self.pages_in_recovery += facts.iter().filter(|fact| matches!(fact, Fact::UserPaged(_))).count();
+        for fact in facts {
+            let Fact::EventsPublished { events, .. } = fact else { continue };
+            for published in events {
+                if let Purpose::Event(event) = published.1 {
+                    self.events_in_recovery.push(event.what);
+                }
+            }
+        }
     }
 
     /// Describes each incident's status, level and number of triggers.
@@ -160,9 +198,14 @@ impl Outage {
             let status = match incident.status {
                 Status::Resolved { reason: ResolveReason::Merged { into }, .. } => format!("in #{into}"),
                 Status::Triggered => format!("level {}", incident.escalation.level),
+                Status::Acknowledged if incident.snoozed => "snoozed".to_owned(),
                 _ => incident.status.as_str().to_owned(),
             };
-            format!("#{} {status} x{}", incident.number, incident.alerts[0].events)
+            format!(
+                "#{} {status} x{}",
+                incident.number,
+                incident.alerts.first().map_or(0, |alert| alert.events)
+            )
         };
         self.world.state.incidents.values().map(describe).collect::<Vec<_>>().join(", ")
     }
@@ -190,6 +233,15 @@ fn recovery_pages_only_for_what_nobody_has_seen() {
         ("db trigger; db ack; cut; a close; db trigger", "#1 level 1 x2", 1),
         ("db trigger; db ack; cut; a resolve; db trigger", "#1 level 1 x2", 1),
         ("db trigger; db ack; cut; db close; a trigger", "#1 resolved x1, #2 level 1 x1", 1),
+        ("db trigger; cut; a snooze; b ack", "#1 snoozed x1", 0),
+        ("db trigger; cut; b snooze; a ack", "#1 snoozed x1", 0),
+        ("db trigger; cut; a snooze; b ack; a timeout", "#1 level 1 x1", 0),
+        ("cut; a trigger; b trigger; a snooze; b ack", "#101 in #102 x1, #102 snoozed x1", 0),
+        ("db trigger; cut; a close; a trigger; b close", "#1 resolved x1, #101 level 1 x1", 0),
+        ("db trigger; cut; b close; b trigger; a close", "#1 resolved x1, #102 level 1 x1", 0),
+        ("db trigger; cut; a resolve; a trigger; db close", "#1 resolved x1, #101 level 1 x1", 0),
+        ("cut; a typo; a typo; a close", "#101 resolved x0", 0),
+        ("db trigger; cut; a ack; a tells b; b undo", "#1 level 1 x1", 0),
     ] {
         let mut outage = Outage::new();
         outage.run(&format!("{script}; a recover; b recover"));
@@ -209,19 +261,46 @@ fn trigger_is_not_lost_in_a_duplicate_that_the_database_has_resolved() {
 }
 
 #[test]
-fn replay_does_not_count_a_merged_trigger_again() {
-    for (mutant, incidents) in
-        [(Some(Mutant::ReplayIgnoresMerge), "#101 level 1 x2"), (None, "#101 level 1 x1")]
-    {
-        mutants::set(mutant);
+fn duplicate_that_both_sides_merge_is_logged_once() {
+    let mut outage = Outage::new();
+    outage.run("cut; a trigger; b trigger; a tells db; b tells db; a tells b; b recover; a recover");
+    let entries = outage.world.state.incidents.values().flat_map(|incident| &incident.timeline);
+    let merges = entries.filter(|entry| {
+        matches!(entry.what, LogEntryKind::MergedFrom { .. } | LogEntryKind::Resolved { .. })
+    });
+    assert_eq!(merges.count(), 2, "expected one entry in each incident");
+}
+
+#[test]
+fn subscribers_get_the_status_again_if_their_last_event_was_overruled() {
+    for (script, expected) in [
+        ("a close; b ack", &[EventType::Resolved][..]),
+        ("b ack; a timeout", &[EventType::Acknowledged]),
+        ("a ack; b close", &[]),
+        ("a ack; a close", &[]),
+    ] {
         let mut outage = Outage::new();
-        outage.run("cut; a trigger; a recover");
-        assert_eq!(outage.incidents(), incidents);
+        let webhook = subscription(Scope::Account, &["acknowledged", "resolved"]);
+        evolve(&mut outage.world.state, &Fact::ObjectSaved(Box::new(StoredObject::Webhook(webhook))));
+        outage.run(&format!("db trigger; cut; {script}; a recover; b recover"));
+        assert_eq!(outage.events_in_recovery, expected, "{script}");
     }
 }
 
 #[test]
-fn normal_numbering_skips_the_numbers_of_a_server_that_is_still_away() {
+fn webhook_event_finds_its_note_after_timelines_are_merged() {
+    let mut outage = Outage::new();
+    outage.run("db trigger; cut; a note; b note");
+    let number = IncidentNumber::new(1);
+    let local = Arc::clone(&outage.servers["b"].state.incidents.incidents[&number]);
+    let (entry, note) = local.log_entries().last().unwrap();
+    let event = IncidentEvent { what: EventType::Annotated, entry, part: 0, at: Some(note.at) };
+    outage.run("a recover; b recover");
+    assert_eq!(event.find_entry(&outage.world.state.incidents[&number]), Some((entry + 1, note)));
+}
+
+#[test]
+fn normal_numbering_skips_the_numbers_of_a_server_that_is_still_cut_off() {
     let mut outage = Outage::new();
     outage.run("cut; a trigger x; b trigger y; a recover; db trigger z; b recover");
     assert_eq!(outage.incidents(), "#101 level 1 x1, #102 level 1 x1, #103 level 1 x1");
