@@ -54,11 +54,12 @@ pub(super) fn replay_trigger(
     handled.pending = handled.pending.saturating_sub(1);
     change(state, position.number, at, |incident| {
         let alert = &mut incident.alerts[position.index as usize];
+        // Absorbing a duplicate advances `latest_at`, but leaves `latest` at this alert's own trigger.
+        if alert.latest_at == at || (alert.created_at == at && alert.latest == alert.first) {
+            alert.latest = address;
+        }
         if alert.created_at == at {
             alert.first = address;
-        }
-        if alert.latest_at == at {
-            alert.latest = address;
         }
         if !is_counted {
             alert.events = alert.events.saturating_add(1);

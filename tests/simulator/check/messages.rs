@@ -11,7 +11,6 @@ use pd_domain::incident::{NotifyOutcome, PageId, Status};
 use pd_domain::notification::id::NotificationId;
 use pd_domain::notification::page::UserPaged;
 use pd_domain::notification::progress::PageTransfer;
-use pd_domain::notification::progress::ReplacedPages;
 use pd_domain::notify::Fact;
 use pd_domain::notify::state::State;
 use pd_domain::state::State as IncidentsState;
@@ -138,9 +137,11 @@ impl MessageChecks {
                 (sent && !was_accepted)
                     .then(|| format!("notification {id} is recorded as sent, but no provider accepted it"))
             }
-            // Both sides of a partition have worked on the incident, and each may send its own copy of a message.
-            Fact::PagesTransferred(transfer) if transfer.replaces == ReplacedPages::Escalation => {
-                let copies = self.accepted.extract_if(.., |id, _| transfer.continued.contains(&id.page()));
+            // A server that was isolated may bring its own copy of a message that has already ended here.
+            Fact::PagesTransferred(transfer) => {
+                let copies = self.accepted.extract_if(.., |id, _| {
+                    transfer.continued.contains(&id.page()) && !state.notifications.contains_key(id)
+                });
                 self.accepted_in_outage.extend(copies.map(|(id, _)| id));
                 None
             }

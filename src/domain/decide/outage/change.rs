@@ -10,8 +10,8 @@ use uuid::Uuid;
 use crate::command::CommandResult;
 use crate::fact::Fact;
 use crate::id::{ContactMethodId, HeartbeatId, IncidentNumber, UserId};
-use crate::incident::Incident;
 use crate::incident::action::LastAction;
+use crate::incident::{Incident, LogEntryKind};
 use crate::notification::id::NotificationId;
 use crate::notification::progress::OpenPage;
 use crate::notification::reply::conversation::{DecidedReply, SentMessage};
@@ -56,6 +56,30 @@ pub enum ChangeKey {
     Action(UserId),
 }
 
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum MergeOrder {
+    /// These come first, or an alert's next incident would be mistaken for a duplicate of its previous one.
+    Resolved,
+    /// These must be open again before a duplicate's alerts can move to them.
+    Reopened,
+    Duplicate,
+    Rest,
+}
+
+impl MergeOrder {
+    fn of(incident: &Incident) -> Self {
+        if incident.duplicate_of().is_some() {
+            Self::Duplicate
+        } else if !incident.is_open() {
+            Self::Resolved
+        } else if incident.timeline.iter().any(|entry| matches!(entry.what, LogEntryKind::Reopened { .. })) {
+            Self::Reopened
+        } else {
+            Self::Rest
+        }
+    }
+}
+
 impl Change {
     pub fn key(&self) -> ChangeKey {
         match self {
@@ -73,11 +97,10 @@ impl Change {
         if let Self::Incident(copy) = self { Some(&copy.incident) } else { None }
     }
 
-    /// Sorts changes for merging. Resolved incidents come first. Otherwise, an alert's next incident would be
-    /// mistaken for a duplicate of its previous one.
+    /// Sorts changes for merging.
     pub fn sort(changes: &mut [Self]) {
         changes.sort_by_cached_key(|change| {
-            (change.incident().is_none_or(|incident| incident.is_open()), change.key())
+            (change.incident().map_or(MergeOrder::Rest, |incident| MergeOrder::of(incident)), change.key())
         });
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use pd_base::time::Timestamp;
 
-use super::reconcile::{keep_snooze, progress};
+use super::reconcile::{keep_snooze, response_rank};
 use super::timelines;
 use crate::access::actor::Agent;
 use crate::decide::draft::Draft;
@@ -56,16 +56,41 @@ pub(super) fn settle(
     }
 }
 
+/// Whether the other side has closed as a duplicate the very incident that our side has kept. Accepting both
+/// decisions would leave no incident open.
+pub(super) fn is_opposite_merge(state: &State, theirs: &Incident) -> bool {
+    theirs.duplicate_of().is_some_and(|into| state.without_duplicates(&[into]) == [theirs.number])
+}
+
+/// Copies what responders have added to their version of an incident, and changes nothing else.
+pub(super) fn copy_responses(draft: &mut Draft, ours: &Incident, theirs: &Incident) {
+    let mut responses = timelines::difference(&theirs.timeline, &ours.timeline);
+    responses.retain(|entry| entry.agent.user().is_some());
+    if !responses.is_empty() {
+        replace(
+            draft,
+            Incident { timeline: timelines::combine(&ours.timeline, &[], &responses), ..ours.clone() },
+        );
+    }
+}
+
 /// Whether the other side has moved the alert into an incident that our side resolved without knowing of the alert's
-/// latest trigger. Following that move would lose the trigger.
+/// latest trigger, or that our side has moved it out of. Following that move would lose the trigger.
 pub(super) fn is_stranded(state: &State, alert: &Alert) -> bool {
     let Some(position) = alert.moved else { return false };
     let Some(target) = state.incidents.get(&position.number) else { return false };
     let Some(twin) = target.alerts.iter().rfind(|twin| has_same_key(twin, alert)) else {
         return !target.is_open();
     };
-    twin.latest_at < alert.latest_at
-        && twin.resolved_at.is_some_and(|resolved_at| resolved_at <= alert.latest_at.plus(CLOCK_SKEW_MAX))
+    let is_moved_back = twin
+        .moved
+        .and_then(|position| state.alert(position))
+        .is_some_and(|(_, moved)| moved.is_open() && moved.created_at == alert.created_at);
+    is_moved_back
+        || (twin.latest_at < alert.latest_at
+            && twin
+                .resolved_at
+                .is_some_and(|resolved_at| resolved_at <= alert.latest_at.plus(CLOCK_SKEW_MAX)))
 }
 
 fn is_indexed(state: &State, incident: &Incident) -> bool {
@@ -102,19 +127,25 @@ fn resolved_elsewhere(state: &State, alert: &Alert, other: Option<&Incident>) ->
         let (by, at) = (incident.status_changed_by, twin.resolved_at?);
         let has_seen_trigger = twin.latest_at == alert.latest_at || twin.latest_at > certainly_later;
         let is_later_action =
-            by.user().is_some() && at > certainly_later && !is_successor(state, alert, incident.number);
+            by.user().is_some() && at > certainly_later && !is_successor(state, alert, twin);
         (!incident.is_open() && (has_seen_trigger || is_later_action)).then_some((by, at))
     };
     let closed = state.closed_incidents(alert.integration, &alert.dedup_key).map(|incident| &**incident);
     closed.chain(other).find_map(resolve_in)
 }
 
-/// Whether the alert fired after some server had resolved this incident. It is then a new problem, and resolving the
-/// incident once more through another server must not close it.
-fn is_successor(state: &State, alert: &Alert, earlier: IncidentNumber) -> bool {
-    state.incidents.get(&earlier).into_iter().flat_map(|incident| &incident.timeline).any(|entry| {
-        matches!(entry.what, LogEntryKind::Resolved { .. } | LogEntryKind::AlertResolved { .. })
-            && entry.at <= alert.created_at.plus(CLOCK_SKEW_MAX)
+/// Whether some server resolved the alert between the starts of `earlier` and `alert`. The later one is then a new
+/// problem, which resolving the earlier one through another server must not close.
+fn is_successor(state: &State, alert: &Alert, earlier: &Alert) -> bool {
+    let between = earlier.created_at.minus(CLOCK_SKEW_MAX)..=alert.created_at.plus(CLOCK_SKEW_MAX);
+    let closed = state.closed_incidents(alert.integration, &alert.dedup_key);
+    closed.flat_map(|incident| &incident.timeline).any(|entry| {
+        let is_resolve = match entry.what {
+            LogEntryKind::Resolved { reason } => !matches!(reason, ResolveReason::Merged { .. }),
+            LogEntryKind::AlertResolved { .. } => true,
+            _ => false,
+        };
+        is_resolve && between.contains(&entry.at)
     })
 }
 
@@ -130,7 +161,12 @@ fn combine(draft: &mut Draft, first: IncidentNumber, second: IncidentNumber) {
     let mut both = [Incident::clone(first), Incident::clone(second)];
     both.sort_by_cached_key(|incident| {
         let wakes_someone = incident.urgency == Urgency::High && incident.hold.is_none();
-        (wakes_someone, progress(incident, &incident.timeline), Reverse(incident.number))
+        // Each side ranks the two at a different moment, so the ranking ignores details that change often.
+        (
+            wakes_someone,
+            response_rank(incident, &incident.timeline),
+            Reverse((incident.created_at, incident.number)),
+        )
     });
     let [mut duplicate, mut kept] = both;
     let mut moved = 0;
@@ -152,7 +188,9 @@ fn combine(draft: &mut Draft, first: IncidentNumber, second: IncidentNumber) {
     if is_empty {
         events::resolve(draft, number, by, ResolveReason::Merged { into });
         let what = LogEntryKind::MergedFrom { number, alerts: moved };
-        kept.timeline.push(LogEntry { at: draft.now, agent: by, what });
+        if !kept.timeline.iter().any(|entry| entry.what == what) {
+            kept.timeline.push(LogEntry { at: draft.now, agent: by, what });
+        }
     }
     replace(draft, kept);
 }

@@ -96,8 +96,7 @@ impl LocalState {
         let mut incidents = State::clone(&self.incidents);
         incidents.outages.local = Some(numbers::for_outage(&incidents, node));
         // Receivers deduplicate by ID, and servers cannot share a counter now. Each one starts at its own offset.
-        let seconds = now.as_millis().unsigned_abs() / 1000;
-        incidents.pages_total = (seconds << 32) | (random & 0xfff0_0000);
+        incidents.pages_total = local_page_count(now, random & 0xfff0_0000);
         incidents.conversations.notes = self.notify.message_notes;
         // Messages that are not about an incident wait for the database, which would otherwise repeat them.
         incidents.shift_timers.clear();
@@ -154,7 +153,10 @@ impl LocalState {
         if let Change::Action(action) = change {
             return self.merge_action(action);
         }
-        let decision = merge(&self.incidents, change, None, now);
+        // Webhook events are sent in order of ID, so later ones must sort after the peer's.
+        let mut incidents = State::clone(&self.incidents);
+        incidents.pages_total = incidents.pages_total.max(local_page_count(now, incidents.pages_total));
+        let decision = merge(&incidents, change, None, now);
         self.exchange_facts(decision, Vec::new(), now, INPUTS_ONLY).with_incidents_changed_since(self)
     }
 
@@ -245,6 +247,12 @@ impl Step {
         self.changes.extend(numbers.into_iter().filter_map(|number| self.state.copy_of(number)));
         self
     }
+}
+
+/// Returns a page counter with the time in its upper half, and the server's own count in its lower half.
+fn local_page_count(now: Timestamp, count: u64) -> u64 {
+    let seconds = now.as_millis().unsigned_abs() / 1000;
+    (seconds << 32) | (count & 0xffff_ffff)
 }
 
 fn changed_keys<K: Ord + Copy, V: PartialEq>(

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
-use super::reconcile::{Reconciled, reconcile};
+use super::reconcile::{OverruledEvent, Reconciled, reconcile};
 use super::{Change, IncidentCopy, duplicates};
 use crate::access::actor::Agent;
 use crate::decide::Decision;
@@ -22,6 +22,7 @@ use crate::incident::{
     Alert, CancelReason, EscalateReason, Incident, LogEntry, LogEntryKind, PageId, PageState, ResolveReason,
 };
 use crate::notification::progress::{OpenPage, PageTransfer, ReplacedPages};
+use crate::notification::purpose::Purpose;
 use crate::notification::reply::conversation::{Delivery, MessageNote, SentMessage};
 use crate::service::heartbeat::{Health, HeartbeatState};
 use crate::state::{CommandRecord, State};
@@ -66,7 +67,10 @@ fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: Option<&Inci
     let mut theirs = Incident { number, ..Incident::clone(&copy.incident) };
     let live = draft.incident(number).cloned();
     let ours = live.as_deref().or(archived.filter(|archived| archived.number == number));
-    if ours.is_some_and(Incident::is_open) {
+    if let Some(ours) = ours.filter(|ours| ours.is_open()) {
+        if duplicates::is_opposite_merge(&draft.state, &theirs) {
+            return duplicates::copy_responses(draft, ours, &theirs);
+        }
         for alert in theirs.alerts.iter_mut().filter(|alert| duplicates::is_stranded(&draft.state, alert)) {
             alert.moved = None;
             // Closing the duplicate has also marked its alerts as resolved.
@@ -95,7 +99,7 @@ fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: Option<&Inci
             Arc::make_mut(incident).status = theirs.status.clone();
         }
         reopen(draft, AlertPosition { number, index });
-    } else if result.has_outdated_event {
+    } else if result.overruled_event.is_some_and(|event| may_arrive_last(event, &copy.pages)) {
         publish::repeat_status(draft, number);
     }
     resolve_if_no_alert_is_open(draft, number);
@@ -103,6 +107,16 @@ fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: Option<&Inci
     page::decide(draft);
     information::decide(draft, &announced);
     publish::decide(draft, &announced);
+}
+
+fn may_arrive_last(event: OverruledEvent, their_pages: &[OpenPage]) -> bool {
+    match event {
+        OverruledEvent::Latest => true,
+        // While a subscriber is failing, the two sides' retries reach it in any order.
+        OverruledEvent::Earlier => {
+            their_pages.iter().any(|open| matches!(open.page.purpose, Purpose::Event(_)))
+        }
+    }
 }
 
 /// A group key belongs to one open incident, so the incident that has it on our side keeps it.
@@ -158,6 +172,9 @@ fn remember_triggers(draft: &mut Draft, ours: Option<&Incident>, theirs: &Incide
     for (alert, index) in theirs.alerts.iter().zip(&result.alert_indexes) {
         let Some(index) = index.filter(|_| !duplicates::is_stranded(&draft.state, alert)) else { continue };
         let merged = &result.incident.alerts[index as usize];
+        if duplicates::is_stranded(&draft.state, merged) {
+            continue;
+        }
         let before = ours.and_then(|ours| ours.alerts.get(index as usize));
         let position = AlertPosition { number: theirs.number, index };
         let key = (alert.integration, alert.dedup_key.clone(), theirs.number, index);
@@ -196,7 +213,11 @@ fn transfer_pages(draft: &Draft, result: &mut Reconciled, pages: &[OpenPage]) ->
     };
     let replaces = result.replaced_pages;
     let is_continued = |open: &&OpenPage| {
-        let has_new_cause = result.added.iter().any(|entry| entry.at == open.page.at);
+        let caused_at = match open.page.purpose {
+            Purpose::Event(event) => event.at.unwrap_or(open.page.at),
+            _ => open.page.at,
+        };
+        let has_new_cause = result.added.iter().any(|entry| entry.at == caused_at);
         replaces.includes(open.page.purpose) || (has_new_cause && !open.page.purpose.escalates())
     };
     let mut pages: Vec<_> = pages.iter().filter(is_continued).cloned().collect();

@@ -23,8 +23,15 @@ pub(super) struct Reconciled {
     pub(super) replaced_pages: ReplacedPages,
     /// An alert that triggered on our side after their side had resolved the incident.
     pub(super) fired_again: Option<u32>,
-    /// Whether the last event that webhook subscribers got may show a status that the merge has overruled.
-    pub(super) has_outdated_event: bool,
+    /// Set if webhook subscribers were told a status that the merge has overruled.
+    pub(super) overruled_event: Option<OverruledEvent>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum OverruledEvent {
+    /// It came before the winning side's last event, although it may still be delivered after it.
+    Earlier,
+    Latest,
 }
 
 pub(super) fn reconcile(ours: Option<&Incident>, theirs: &Incident) -> Reconciled {
@@ -35,7 +42,7 @@ pub(super) fn reconcile(ours: Option<&Incident>, theirs: &Incident) -> Reconcile
             alert_indexes: (0..).map(Some).take(theirs.alerts.len()).collect(),
             replaced_pages: ReplacedPages::All,
             fired_again: None,
-            has_outdated_event: false,
+            overruled_event: None,
         };
     };
     let (mut alerts, alert_indexes) = combine_alerts(ours, theirs);
@@ -90,17 +97,15 @@ pub(super) fn reconcile(ours: Option<&Incident>, theirs: &Incident) -> Reconcile
         (true, false) => ReplacedPages::Escalation,
         (true, true) => ReplacedPages::All,
     };
-    let has_outdated_event = winner.status.as_str() != loser.status.as_str()
-        && timelines::last_event(only_loser).map(|at| at.plus(CLOCK_SKEW_MAX))
-            > timelines::last_event(only_winner);
-    Reconciled {
-        incident,
-        added: only_theirs,
-        alert_indexes,
-        replaced_pages,
-        fired_again,
-        has_outdated_event,
-    }
+    let statuses_differ = winner.status.as_str() != loser.status.as_str();
+    let overruled_event = timelines::last_event(only_loser).filter(|_| statuses_differ).map(|at| {
+        if Some(at.plus(CLOCK_SKEW_MAX)) > timelines::last_event(only_winner) {
+            OverruledEvent::Latest
+        } else {
+            OverruledEvent::Earlier
+        }
+    });
+    Reconciled { incident, added: only_theirs, alert_indexes, replaced_pages, fired_again, overruled_event }
 }
 
 /// An acknowledgment does not cancel a snooze, so whoever snoozed `other` still expects to be paged again.
@@ -115,7 +120,16 @@ pub(super) fn keep_snooze(incident: &mut Incident, other: &Incident) {
 }
 
 /// Ranks how far the response has come. `entries` are those that the other side does not have.
-pub(super) fn progress(incident: &Incident, entries: &[LogEntry]) -> impl Ord + use<> {
+pub(super) fn response_rank(incident: &Incident, entries: &[LogEntry]) -> impl Ord + use<> {
+    let escalation = &incident.escalation;
+    (
+        timelines::last_intervention(entries).filter(|_| !mutants::is(Mutant::MergeIgnoresActions)),
+        (escalation.round, escalation.level, escalation.reached),
+    )
+}
+
+/// Like [`response_rank`], but breaks ties by the latest activity.
+fn progress(incident: &Incident, entries: &[LogEntry]) -> impl Ord + use<> {
     let last_message = entries.iter().rfind(|entry| matches!(entry.what, LogEntryKind::Notified { .. }));
     // A later failure must not outrank a sent message, which the other side's pages would send again.
     let last_sent = entries.iter().rfind(|entry| {
@@ -127,10 +141,8 @@ pub(super) fn progress(incident: &Incident, entries: &[LogEntry]) -> impl Ord + 
             }
         )
     });
-    let escalation = &incident.escalation;
     (
-        timelines::last_intervention(entries).filter(|_| !mutants::is(Mutant::MergeIgnoresActions)),
-        (escalation.round, escalation.level, escalation.reached),
+        response_rank(incident, entries),
         incident.acted.as_ref().map(|acted| acted.at),
         last_sent.map(|entry| entry.at),
         last_message.map(|entry| entry.at),
@@ -173,8 +185,10 @@ fn combine_alerts(ours: &Incident, theirs: &Incident) -> (Vec<Alert>, Vec<Option
 }
 
 fn update_alert(alert: &mut Alert, their_alert: &Alert, ours: &Incident, theirs: &Incident) {
+    let is_reopened =
+        their_alert.is_open() && !ours.is_open() && has_seen_resolve(theirs, ours.status_changed_at);
     match (alert.resolved_at, their_alert.resolved_at) {
-        _ if alert.moved.is_some() => return,
+        _ if alert.moved.is_some() && !is_reopened => return,
         // Their later triggers are left to the replay, which opens a new incident for them.
         (Some(at), None) if !has_seen_resolve(theirs, at) => return,
         (Some(_), None) => alert.resolved_at = None,

@@ -20,7 +20,15 @@ impl Draft {
     pub(super) fn incident_fact(&mut self, fact: &IncidentsFact) {
         match fact {
             IncidentsFact::UserPaged(paged) => self.plan(paged),
-            IncidentsFact::PagesTransferred(transfer) => self.emit(Fact::PagesTransferred(transfer.clone())),
+            IncidentsFact::PagesTransferred(transfer) => {
+                self.emit(Fact::PagesTransferred(transfer.clone()));
+                // An event may be waiting for an earlier one that this side has already sent.
+                for open in
+                    transfer.pages.iter().filter(|open| matches!(open.page.purpose, Purpose::Event(_)))
+                {
+                    self.send_next_event(&open.page);
+                }
+            }
             IncidentsFact::EventsPublished { to, events, first, at: _ } => {
                 self.plan_events(to, events, *first)
             }

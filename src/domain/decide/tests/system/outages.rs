@@ -240,6 +240,27 @@ fn recovery_pages_only_for_what_nobody_has_seen() {
         ("db trigger; cut; a close; a trigger; b close", "#1 resolved x1, #101 level 1 x1", 0),
         ("db trigger; cut; b close; b trigger; a close", "#1 resolved x1, #102 level 1 x1", 0),
         ("db trigger; cut; a resolve; a trigger; db close", "#1 resolved x1, #101 level 1 x1", 0),
+        (
+            "cut; a trigger; b trigger; a close; a trigger; b close",
+            "#101 resolved x1, #102 resolved x1, #111 level 1 x1",
+            0,
+        ),
+        (
+            "cut; a trigger; b trigger; b close; b trigger; a close",
+            "#101 resolved x1, #102 resolved x1, #112 level 1 x1",
+            0,
+        ),
+        // The database keeps #101, and `b` keeps #102.
+        (
+            "cut; a trigger; b trigger; a tells db; b tells db; b timeout; a tells b",
+            "#101 level 2 x1, #102 in #101 x1",
+            1,
+        ),
+        (
+            "db trigger; cut; a resolve; a trigger; b trigger; a tells b; b tells a",
+            "#1 level 1 x2, #101 in #1 x1",
+            0,
+        ),
         ("cut; a typo; a typo; a close", "#101 resolved x0", 0),
         ("db trigger; cut; a ack; a tells b; b undo", "#1 level 1 x1", 0),
     ] {
@@ -276,7 +297,8 @@ fn subscribers_get_the_status_again_if_their_last_event_was_overruled() {
     for (script, expected) in [
         ("a close; b ack", &[EventType::Resolved][..]),
         ("b ack; a timeout", &[EventType::Acknowledged]),
-        ("a ack; b close", &[]),
+        // Nothing is delivered in these tests, so the acknowledgment could still arrive last.
+        ("a ack; b close", &[EventType::Resolved]),
         ("a ack; a close", &[]),
     ] {
         let mut outage = Outage::new();
@@ -317,7 +339,7 @@ fn configuration_cannot_change_without_the_database() {
 proptest! {
     #[test]
     fn no_note_or_later_trigger_is_lost(
-        steps in prop::collection::vec("(a|b|db) (trigger|trigger|resolve|ack|close|note|timeout) [xy]", 1..14),
+        steps in prop::collection::vec("(a|b|db) (trigger|trigger|resolve|ack|close|note|timeout) [xy]|(a|b|db) (trigger|trigger|resolve|close|ack|snooze) x|(a tells b|b tells a|[ab] tells db)", 1..14),
         first in "[ab]",
         is_grouped: bool,
     ) {
