@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_domain::access::actor::Actor;
-use pd_domain::command::{CommandResult, IncidentChange, Operation, StatusChange};
+use pd_domain::command::{CommandOutput, CommandResult, IncidentChange, Operation, StatusChange};
 use pd_domain::id::IncidentNumber;
 use pd_domain::user::Channel;
 
@@ -241,9 +241,13 @@ impl Alert {
                     .trace
                     .log(&self.key, (name, machine), || format!("{name} through {machine}: {result:?}"));
                 match result {
-                    Some(Ok(CommandResult::Done(_))) => return true,
                     // The incident may have been merged into its duplicate.
-                    Some(Ok(CommandResult::Rejected(_))) if self.outage.is_partitioned => return false,
+                    Some(Ok(CommandResult::Rejected(_) | CommandResult::Done(CommandOutput::Unchanged)))
+                        if self.outage.is_partitioned =>
+                    {
+                        return false;
+                    }
+                    Some(Ok(CommandResult::Done(_))) => return true,
                     Some(failure) => self.fail(format!("`{name}` failed: {failure:?}")),
                     None => {}
                 }

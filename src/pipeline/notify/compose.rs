@@ -63,9 +63,11 @@ impl Links {
 /// Whether the state has caught up with the claim's pages. Until it has, the state cannot show whether those pages
 /// are still needed.
 pub(super) fn includes_pages(state: &State, claim: &Claim) -> bool {
-    // A local state never lags, and has page IDs from other servers.
+    // A local state never lags, and has page IDs from other servers. Its claims may outlast the outage.
     state.outages.is_local()
-        || claim.ids().all(|id| (state.epoch(), state.pages_total) >= (id.page().epoch(), id.page().n()))
+        || claim.ids().all(|id| {
+            id.page().is_local() || (state.epoch(), state.pages_total) >= (id.page().epoch(), id.page().n())
+        })
 }
 
 /// A notification that is still needed.

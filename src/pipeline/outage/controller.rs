@@ -28,7 +28,7 @@ use crate::peers::PeerStatus;
 
 /// The pause between two rounds while there is work, which lets inputs accumulate.
 const ROUND_PAUSE: Duration = Duration::from_millis(20);
-/// How long recovery waits for messages that are being sent. After that, their outcome counts as unknown.
+/// How long recovery waits for messages that are being sent. After that, their claims move to the database.
 const SEND_WAIT: Duration = Duration::from_secs(5);
 /// How long recovery waits for the paging server, which has the latest changes, to merge first.
 const LEADER_WAIT: Duration = Duration::from_secs(20);
@@ -110,7 +110,10 @@ impl Controller {
             self.store = self.detector.observe(&self.outage.deps);
             is_busy = match self.current.take().or_else(|| self.begin()) {
                 Some(current) => self.step(current, requests).await,
-                None => false,
+                None => {
+                    self.outage.report_late_outcomes();
+                    false
+                }
             };
             self.publish_status(self.current.as_ref());
         }

@@ -276,8 +276,7 @@ impl Local {
     }
 
     fn record_outcomes(&mut self) {
-        // Newest first, because the list may also have the outcomes of a message's earlier attempts.
-        let outcomes: Vec<_> = self.outage.outcomes.lock().drain(..).rev().collect();
+        let outcomes = self.outage.outcomes.lock().take_current(&self.state.notify);
         if outcomes.is_empty() {
             return;
         }

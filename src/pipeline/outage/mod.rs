@@ -14,13 +14,13 @@ mod controller;
 mod detector;
 mod election;
 mod local;
+mod outcomes;
 mod recovery;
 mod replay;
 mod report;
 mod routing;
 mod service;
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -36,6 +36,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::change_log::ChangeLog;
 use self::controller::Controller;
+use self::outcomes::{OUTCOMES_MAX, RecentOutcomes};
 use crate::buffer::Buffer;
 use crate::incidents::Incidents;
 use crate::ingest::{self, CommandIntake};
@@ -46,9 +47,6 @@ use crate::stage::{Handle, ProcessEnv};
 
 /// How often the tasks look for work.
 const TICK: Duration = Duration::from_millis(250);
-
-/// Number of send outcomes that are kept for the local state. This exceeds the number of concurrent sends.
-const OUTCOMES_MAX: usize = 4096;
 
 const RESERVE_BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(10));
 
@@ -79,8 +77,7 @@ pub struct Outage {
     status: Mutex<(PeerStatus, Duration)>,
     /// When the latest finished survey of the peers began, in monotonic time.
     surveyed_at: Mutex<Duration>,
-    /// The latest send outcomes, oldest first.
-    outcomes: Mutex<VecDeque<NotifyInput>>,
+    outcomes: Mutex<RecentOutcomes>,
 }
 
 impl Outage {
@@ -139,11 +136,17 @@ impl Outage {
     }
 
     fn keep_outcome(&self, outcome: NotifyInput) {
-        let mut outcomes = self.outcomes.lock();
-        if outcomes.len() == OUTCOMES_MAX {
-            outcomes.pop_front();
+        let stored = self.deps.buffer.local().is_none().then(|| Arc::clone(&self.deps.notify.state.borrow()));
+        self.outcomes.lock().keep(outcome, stored.as_deref());
+    }
+
+    /// Records the outcomes of messages that were still being sent when the last outage ended.
+    fn report_late_outcomes(&self) {
+        let stored = Arc::clone(&self.deps.notify.state.borrow());
+        for outcome in self.outcomes.lock().take_renumbered(&stored) {
+            // If the stage's queue is full, the claim expires instead.
+            let _ = self.deps.notify.local.try_send(outcome);
         }
-        outcomes.push_back(outcome);
     }
 
     async fn keep_numbers_reserved(&self, commands: &CommandIntake) {

@@ -131,7 +131,10 @@ impl MessageChecks {
                     return Some(format!("notification {id} ends, but was not open"));
                 }
                 let sent = matches!(outcome, NotifyOutcome::Sent { .. });
-                let was_accepted = self.accepted.contains_key(id)
+                let original = state.pages.get(&id.page()).and_then(|page| page.original_id);
+                let was_accepted = original
+                    .is_some_and(|page| self.accepted_in_outage.contains(&NotificationId::new(page, id.n())))
+                    || self.accepted.contains_key(id)
                     || self.accepted_in_outage.contains(id)
                     || self.bundled_in_outage.contains(&(*number, *channel));
                 (sent && !was_accepted)
