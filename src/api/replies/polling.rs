@@ -101,7 +101,13 @@ impl Polling {
     }
 
     fn owner(&self, name: &str) -> Option<Uuid> {
-        self.intake.state().polls.get(name)?.owning_process()
+        let state = self.intake.state();
+        match state.polls.get(name) {
+            Some(poll) => poll.owning_process(),
+            // A first owner cannot be recorded during a database outage, so every server polls.
+            None if state.outages.is_local() => self.peers.as_ref().map(|peers| peers.process),
+            None => None,
+        }
     }
 
     fn stored_position(&self, name: Option<&str>) -> Option<Arc<str>> {

@@ -180,6 +180,20 @@ fn sms_reply_applies_to_the_latest_page_during_and_after_an_outage() {
 }
 
 #[test]
+fn provider_that_was_never_polled_is_polled_during_an_outage() {
+    let database = Server::start();
+    let twilio = twilio::Server::start();
+    let mut setup = Setup::new(database.new_url(), BUFFER);
+    database.crash();
+    setup.open_buffered("db1");
+
+    let provider = twilio.config(&setup.rig.secret_file("twilio", twilio::TOKEN));
+    setup.configure(&format!("{BUFFER}{provider}"));
+    setup.rig.restart_without_database();
+    setup.rig.wait_until("the server polls for replies", TIMEOUT, || !twilio.polls().is_empty());
+}
+
+#[test]
 fn links_work_and_sign_in_is_readable_after_a_restart_during_an_outage() {
     let database = Server::start();
     let mut setup = Setup::new(database.new_url(), BUFFER);
