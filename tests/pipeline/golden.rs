@@ -220,6 +220,8 @@ fn notify_snapshots_are_readable() {
     let state = read(&[window.to_owned()]);
     assert_eq!(state.bundle_windows.len(), 2);
     assert!(write(&state).contains(&serde_json::from_str(window).unwrap()));
+    let sent = lines("8/outage-snapshot-notify.jsonl");
+    assert!(write(&read(&sent)).contains(&parse(&sent[0])));
 }
 
 #[test]

@@ -11,6 +11,7 @@ use super::queue::{
     remove,
 };
 use super::state::{AwaitedReport, Notification, Page, Progress, State};
+use super::transfer;
 use crate::incident::{NotifyOutcome, PageId};
 use crate::notification::id::NotificationId;
 use crate::notification::limits::{FIRST_PAGE_QUIET, QUIET_SOURCE_PAUSE, REPORT_TIMEOUT};
@@ -21,7 +22,7 @@ use crate::user::Channel;
 pub fn evolve(state: &mut State, fact: &Fact) {
     match fact {
         Fact::PagePlanned(paged) => page_planned(state, paged),
-        Fact::PagesTransferred(transfer) => super::transfer::apply(state, transfer),
+        Fact::PagesTransferred(pages) => transfer::apply(state, pages),
         Fact::NotificationPlanned { id, due, contact, may_repeat } => {
             let Some(page) = state.pages.get_mut(&id.page()).map(Arc::make_mut) else { return };
             page.open.push(id.n());
@@ -255,17 +256,29 @@ fn end_notification(state: &mut State, id: NotificationId, outcome: &NotifyOutco
     if is_failed {
         message_failed(state, queue, rank);
     }
+    transfer::remember_if_sent(state, id, &message, outcome, at);
+    record_outcome(state, id, &message, outcome, at);
+}
+
+/// Updates the page of a notification that has ended.
+pub(super) fn record_outcome(
+    state: &mut State,
+    id: NotificationId,
+    message: &Notification,
+    outcome: &NotifyOutcome,
+    at: Timestamp,
+) {
     if let NotifyOutcome::Sent { receipt } = outcome
         && QueueRules::of(state).awaits_delivery_reports
     {
-        await_report(state, id.page(), &message, receipt, at.plus(REPORT_TIMEOUT));
+        await_report(state, id.page(), message, receipt, at.plus(REPORT_TIMEOUT));
     }
     if let Some(page) = state.pages.get_mut(&id.page()).map(Arc::make_mut) {
         page.reached |= matches!(outcome, NotifyOutcome::Sent { .. });
         page.unknown |= matches!(outcome, NotifyOutcome::Unknown { .. });
         page.may_repeat |= page.unknown;
     }
-    close(state, id, &message);
+    close(state, id, message);
 }
 
 fn await_report(state: &mut State, id: PageId, message: &Notification, receipt: &Arc<str>, until: Timestamp) {
@@ -295,6 +308,7 @@ fn end_awaited_reports(state: &mut State, at: Timestamp) {
 
 /// Handles a failed delivery. The page resumes unless another of its messages may have been delivered.
 fn delivery_failed(state: &mut State, id: PageId, receipt: &str) {
+    transfer::forget_receipt(state, receipt);
     change_awaited(state, id, |page| {
         page.awaiting.retain(|report| *report.receipt != *receipt);
         if page.awaiting.is_empty() && !page.delivered {

@@ -6,7 +6,7 @@ use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::queue::{ContactQueueId, Hour, Rank, insert, set_hour, start_window};
-use super::state::{Counts, Notification, Page, State};
+use super::state::{Counts, Notification, Page, SentNotification, State};
 use crate::id::{PageSourceId, RecipientId};
 use crate::incident::PageId;
 use crate::notification::id::NotificationId;
@@ -37,6 +37,8 @@ pub enum Record {
     Paged(PageSourceId, RecipientId, Timestamp),
     /// The sequence number of the latest message note.
     MessageNotes(u64),
+    /// A recently sent notification. Since format 8.
+    Sent(SentNotification),
 }
 
 /// Returns the state as records, in the order that [`restore`] requires.
@@ -58,13 +60,17 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> {
     let format = Some(state.format).filter(|format| *format > 0).map(Record::Format);
     let waiting = format.into_iter().chain(std::iter::once(totals)).chain(pages).chain(messages);
     let notes = Some(state.message_notes).filter(|notes| *notes > 0).map(Record::MessageNotes);
-    waiting.chain(windows).chain(hours).chain(paged).chain(notes)
+    let sent = state.recently_sent.iter().cloned().map(Record::Sent);
+    waiting.chain(windows).chain(hours).chain(paged).chain(notes).chain(sent)
 }
 
 /// Returns the state without its pages and notifications. Only the data that affects later messages remains, such
 /// as bundling windows and hourly counts.
 pub(crate) fn without_pages(state: &State) -> State {
-    restore(records(state).filter(|record| !matches!(record, Record::Page(..) | Record::Message(..))))
+    restore(
+        records(state)
+            .filter(|record| !matches!(record, Record::Page(..) | Record::Message(..) | Record::Sent(_))),
+    )
 }
 
 /// Rebuilds a state from its records.
@@ -82,6 +88,7 @@ pub fn restore(records: impl IntoIterator<Item = Record>) -> State {
             }
             Record::RankWindow(queue, rank, end) => start_window(&mut state, queue, rank, end),
             Record::MessageNotes(notes) => state.message_notes = notes,
+            Record::Sent(sent) => state.recently_sent.push_back(sent),
             Record::Hour(queue, hour) => set_hour(&mut state, queue, hour),
             Record::Paged(source, to, at) => {
                 state.last_paged.insert((source, to), at);

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use imbl::{OrdMap, OrdSet};
+use imbl::{OrdMap, OrdSet, Vector};
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -17,7 +17,7 @@ use crate::notification::limits::{CLOCK_SKEW_MAX, DEDUPLICATED_RESPONSE_TIMEOUT,
 pub use crate::notification::progress::{AwaitedReport, Notification, Page, Progress};
 use crate::user::Channel;
 
-/// The state of the notify stage. It does not keep notifications that have ended.
+/// The state of the notify stage.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct State {
     /// The enabled storage format. It is 0 for the first format.
@@ -49,10 +49,24 @@ pub struct State {
     pub awaited_reports: OrdSet<(Timestamp, PageId)>,
     /// Pages with a planned check, ordered by [`Page::check_at`].
     pub page_checks: OrdSet<(Timestamp, PageId)>,
+    /// The latest messages on channels that cannot deduplicate, oldest first. A server that was cut off may bring back
+    /// an unsent copy of one. Since format 8.
+    pub recently_sent: Vector<SentNotification>,
     /// The sequence number of the latest message note.
     pub message_notes: u64,
     /// Totals since the installation was created.
     pub counts: Counts,
+}
+
+/// A notification that a provider has, or may have, accepted.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct SentNotification {
+    /// The ID from before any renumbering.
+    pub id: NotificationId,
+    pub contact: ContactMethodId,
+    /// The provider's message ID, or `None` if the outcome is unknown or the delivery failed.
+    pub receipt: Option<Arc<str>>,
+    pub at: Timestamp,
 }
 
 /// The next notification to send on a channel.
@@ -204,6 +218,11 @@ impl State {
         pages.take_while(move |(incident, _)| *incident == number).map(|(_, page)| *page)
     }
 
+    /// Returns the ID under which receivers and other servers know an open notification.
+    pub fn original_id(&self, id: NotificationId) -> NotificationId {
+        self.pages.get(&id.page()).and_then(|page| page.original_id_of(id)).unwrap_or(id)
+    }
+
     pub fn rank(&self, id: NotificationId) -> Rank {
         self.pages.get(&id.page()).map_or(Rank::Ordinary, |page| page.rank())
     }
@@ -247,6 +266,11 @@ impl Page {
 
     pub fn is_urgent(&self) -> bool {
         self.rank() == Rank::Urgent
+    }
+
+    /// Returns the ID that one of the page's notifications had before the page was renumbered, if it was.
+    pub fn original_id_of(&self, id: NotificationId) -> Option<NotificationId> {
+        self.original_id.map(|page| NotificationId::new(page, id.n()))
     }
 
     /// Returns the IDs of the page's open notifications.

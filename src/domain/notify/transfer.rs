@@ -2,11 +2,18 @@
 
 use std::sync::Arc;
 
+use pd_base::time::Timestamp;
+
+use super::evolve::record_outcome;
 use super::queue::{insert, message_ended, remove};
-use super::state::{Notification, Page, State};
+use super::state::{Notification, Page, SentNotification, State};
 use crate::id::IncidentNumber;
-use crate::incident::PageId;
+use crate::incident::{NotifyOutcome, PageId};
+use crate::notification::id::NotificationId;
 use crate::notification::progress::{OpenPage, PageTransfer};
+
+/// A transferred copy of a message that is older than this many others is sent again.
+const RECENTLY_SENT_MAX: usize = 512;
 
 pub(crate) fn open_pages(state: &State, number: IncidentNumber) -> Vec<OpenPage> {
     let open_page = |id: PageId| {
@@ -31,11 +38,60 @@ pub(super) fn apply(state: &mut State, transfer: &PageTransfer) {
         remove_page(state, *id);
         insert_page(state, *id, Arc::new(page.clone()));
         for (id, notification) in page.open_ids(*id).zip(notifications) {
+            if let Some((outcome, at)) = earlier_outcome(state, id, notification) {
+                record_outcome(state, id, notification, &outcome, at);
+                continue;
+            }
             // The other side does not know about an attempt that is in progress here, and would repeat it.
             let in_progress =
                 before.get(&id).filter(|ours| !ours.is_planned() && ours.attempts > notification.attempts);
             insert(state, id, in_progress.map_or(notification, Arc::as_ref).clone());
         }
+    }
+}
+
+/// Returns the outcome and its time, if this side has already sent the notification.
+fn earlier_outcome(
+    state: &State,
+    id: NotificationId,
+    copy: &Notification,
+) -> Option<(NotifyOutcome, Timestamp)> {
+    // The two sides may have given one ID to different fallback messages.
+    let key = (state.original_id(id), copy.contact.id);
+    let sent = state.recently_sent.iter().find(|sent| (sent.id, sent.contact) == key)?;
+    let outcome = match sent.receipt.clone() {
+        Some(receipt) => NotifyOutcome::Sent { receipt },
+        None => NotifyOutcome::Unknown { reason: "the delivery was not confirmed".into() },
+    };
+    Some((outcome, sent.at))
+}
+
+pub(super) fn remember_if_sent(
+    state: &mut State,
+    id: NotificationId,
+    notification: &Notification,
+    outcome: &NotifyOutcome,
+    at: Timestamp,
+) {
+    if notification.contact.channel.spec().deduplicates || !state.has_format_8() {
+        return;
+    }
+    let receipt = match outcome {
+        NotifyOutcome::Sent { receipt } => Some(Arc::clone(receipt)),
+        NotifyOutcome::Unknown { .. } => None,
+        NotifyOutcome::Failed { .. } | NotifyOutcome::Undelivered { .. } => return,
+    };
+    let sent = SentNotification { id: state.original_id(id), contact: notification.contact.id, receipt, at };
+    state.recently_sent.push_back(sent);
+    if state.recently_sent.len() > RECENTLY_SENT_MAX {
+        state.recently_sent.pop_front();
+    }
+}
+
+/// Keeps a message that was not delivered from counting as having reached its recipient.
+pub(super) fn forget_receipt(state: &mut State, receipt: &str) {
+    for sent in state.recently_sent.iter_mut() {
+        sent.receipt.take_if(|known| **known == *receipt);
     }
 }
 

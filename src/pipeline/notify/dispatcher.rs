@@ -127,7 +127,7 @@ impl Claim {
                 .iter()
                 .map(|(id, _, page)| Item {
                     id: *id,
-                    original_id: page.original_id.map(|page| NotificationId::new(page, id.n())),
+                    original_id: page.original_id_of(*id),
                     number: page.number,
                     purpose: page.purpose,
                     urgency: page.urgency,

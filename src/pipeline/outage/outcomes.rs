@@ -49,12 +49,8 @@ impl RecentOutcomes {
 
     /// Removes the outcomes of claims that recovery has renumbered, and returns them with the new IDs.
     pub(super) fn take_renumbered(&mut self, stored: &State) -> Vec<Input> {
-        let mut new_ids = BTreeMap::new();
-        for claim in stored.open_claims() {
-            if let Some(original) = stored.pages.get(&claim.id.page()).and_then(|page| page.original_id) {
-                new_ids.insert(NotificationId::new(original, claim.id.n()), claim.id);
-            }
-        }
+        let claims = stored.open_claims().map(|claim| (stored.original_id(claim.id), claim.id));
+        let new_ids: BTreeMap<_, _> = claims.filter(|(original, current)| original != current).collect();
         let mut renumbered = Vec::new();
         if new_ids.is_empty() {
             return renumbered;

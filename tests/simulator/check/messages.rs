@@ -131,22 +131,12 @@ impl MessageChecks {
                     return Some(format!("notification {id} ends, but was not open"));
                 }
                 let sent = matches!(outcome, NotifyOutcome::Sent { .. });
-                let original = state.pages.get(&id.page()).and_then(|page| page.original_id);
-                let was_accepted = original
-                    .is_some_and(|page| self.accepted_in_outage.contains(&NotificationId::new(page, id.n())))
+                let was_accepted = self.accepted_in_outage.contains(&state.original_id(*id))
                     || self.accepted.contains_key(id)
                     || self.accepted_in_outage.contains(id)
                     || self.bundled_in_outage.contains(&(*number, *channel));
                 (sent && !was_accepted)
                     .then(|| format!("notification {id} is recorded as sent, but no provider accepted it"))
-            }
-            // A server that was isolated may bring its own copy of a message that has already ended here.
-            Fact::PagesTransferred(transfer) => {
-                let copies = self.accepted.extract_if(.., |id, _| {
-                    transfer.continued.contains(&id.page()) && !state.notifications.contains_key(id)
-                });
-                self.accepted_in_outage.extend(copies.map(|(id, _)| id));
-                None
             }
             Fact::NotificationPostponed { ids, .. } => {
                 let wrong = ids.iter().find(|id| {
@@ -240,7 +230,7 @@ impl MessageChecks {
         let about = |id: &&NotificationId| {
             let number = self.paged.get(&id.page()).and_then(|(number, _)| number.as_ref());
             // A notice is always sent as a separate message.
-            (number.is_none() && **id == id_of(message))
+            (message.about().is_empty() && **id == id_of(message))
                 || message.about().iter().any(|about| Some(&about.incident.number) == number)
         };
         claim.ids.iter().filter(about).copied().collect()

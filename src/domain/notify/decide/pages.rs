@@ -10,6 +10,7 @@ use crate::id::{ContactMethodId, IncidentNumber, UserId};
 use crate::incident::{CancelReason, NotifyOutcome, PageId};
 use crate::notification::id::NotificationId;
 use crate::notification::page::{PageContact, UserPaged};
+use crate::notification::progress::PageTransfer;
 use crate::notification::purpose::Purpose;
 use crate::notify::Fact;
 use crate::notify::state::{AwaitedReport, Notification, Page};
@@ -20,15 +21,7 @@ impl Draft {
     pub(super) fn incident_fact(&mut self, fact: &IncidentsFact) {
         match fact {
             IncidentsFact::UserPaged(paged) => self.plan(paged),
-            IncidentsFact::PagesTransferred(transfer) => {
-                self.emit(Fact::PagesTransferred(transfer.clone()));
-                // An event may be waiting for an earlier one that this side has already sent.
-                for open in
-                    transfer.pages.iter().filter(|open| matches!(open.page.purpose, Purpose::Event(_)))
-                {
-                    self.send_next_event(&open.page);
-                }
-            }
+            IncidentsFact::PagesTransferred(transfer) => self.continue_pages(transfer),
             IncidentsFact::EventsPublished { to, events, first, at: _ } => {
                 self.plan_events(to, events, *first)
             }
@@ -85,6 +78,21 @@ impl Draft {
                 }
             }
             other => debug_assert!(!FactName::from(other).concerns_notify(), "not handled: {other:?}"),
+        }
+    }
+
+    fn continue_pages(&mut self, transfer: &PageTransfer) {
+        self.emit(Fact::PagesTransferred(Box::new(transfer.clone())));
+        for open in &transfer.pages {
+            let has_dropped_copies = self.open_messages(open.id).count() < open.notifications.len();
+            if has_dropped_copies {
+                self.try_next_contact(open.id);
+                self.settle(open.id);
+            }
+            // An event may be waiting for an earlier one that this side has already sent.
+            if matches!(open.page.purpose, Purpose::Event(_)) {
+                self.send_next_event(&open.page);
+            }
         }
     }
 

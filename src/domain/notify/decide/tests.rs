@@ -113,7 +113,7 @@ fn show(facts: &[Fact]) -> String {
 
 fn show_one(fact: &Fact) -> String {
     match fact {
-        Fact::PagesTransferred(_) => unreachable!("these tests have no database outage"),
+        Fact::PagesTransferred(_) => "transfer".to_owned(),
         Fact::PagePlanned(paged) => format!("page {}", paged.page.n()),
         Fact::NotificationPlanned { id, contact, may_repeat, .. } => {
             format!("plan {} {:?}{}", ids(&[*id]), contact.channel, if *may_repeat { " again" } else { "" })

@@ -1,0 +1,73 @@
+//! A server that was cut off brings back its copy of a page.
+
+use super::*;
+use crate::notification::progress::{PageTransfer, ReplacedPages};
+use crate::notify::transfer::open_pages;
+
+const STEPS: &[(u64, Channel)] = &[(0, SMS), (300, EMAIL)];
+
+/// Transfers page 1 as it was before anything was sent.
+fn unsent_copy(steps: &[(u64, Channel)]) -> In {
+    let page = IncidentsFact::UserPaged(Box::new(paged(1, at(0.0), steps, &[])));
+    let planned = step(&new_state(), &[Input::Incidents(page)], at(0.0)).state;
+    let number = IncidentNumber::new(1);
+    In::Incidents(IncidentsFact::PagesTransferred(Box::new(PageTransfer {
+        number,
+        replaces: ReplacedPages::All,
+        continued: vec![page_id(1)],
+        pages: open_pages(&planned, number),
+        pages_total: 1,
+    })))
+}
+
+#[test]
+fn copy_of_a_sent_message_is_dropped() {
+    check(
+        "the page has ended here",
+        true,
+        vec![
+            (0.0, vec![Page(1, &[(0, EMAIL)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
+            (1.0, vec![sent("1-0")], "sent 1-0; reached 1"),
+            (200.0, vec![unsent_copy(&[(0, EMAIL)]), Offer(US, ROOM)], "transfer; reached 1"),
+        ],
+    );
+    check(
+        "the page's later messages are still sent",
+        false,
+        vec![
+            (0.0, vec![Page(1, STEPS, &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
+            (1.0, vec![sent("1-0")], "sent 1-0; reached 1"),
+            (200.0, vec![unsent_copy(STEPS), Offer(US, ROOM)], "transfer; reached 1"),
+            (300.0, vec![Offer(US, ROOM)], "us claims 1-1"),
+        ],
+    );
+}
+
+#[test]
+fn page_moves_on_if_the_sent_message_was_not_delivered() {
+    let report = || {
+        In::Incidents(IncidentsFact::DeliveryFailed {
+            number: IncidentNumber::new(1),
+            user: user(0),
+            receipt: "250 ok".into(),
+            contact: None,
+            resend: false,
+            at: at(2.0),
+        })
+    };
+    for (inputs, expected) in [
+        (vec![report(), unsent_copy(STEPS)], "undelivered 1; advance 1-1; transfer; advance 1-1"),
+        (vec![unsent_copy(STEPS), report()], "transfer; reached 1; undelivered 1; advance 1-1"),
+    ] {
+        check(
+            "the report and the copy arrive in either order",
+            false,
+            vec![
+                (0.0, vec![Page(1, STEPS, &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
+                (1.0, vec![sent("1-0")], "sent 1-0; reached 1"),
+                (2.0, inputs, expected),
+                (3.0, vec![Offer(US, ROOM)], "us claims 1-1"),
+            ],
+        );
+    }
+}
