@@ -192,6 +192,10 @@ pub(crate) fn entry_text(view: &View<'_>, incident: &Incident, entry: &LogEntry)
         LogEntryKind::MergeTakenBack { number } => {
             format!("{by} undid the merge of incident #{number} and restored its alerts")
         }
+        LogEntryKind::Reopened { alert } if matches!(entry.agent, Agent::Service(_)) => {
+            let alert = alert_summary(incident, *alert);
+            format!("Reopened because an alert that another server received is still open: {alert}")
+        }
         LogEntryKind::Reopened { alert } => {
             format!("Reopened by {by} because the alert fired again: {}", alert_summary(incident, *alert))
         }

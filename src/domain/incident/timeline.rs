@@ -281,7 +281,8 @@ pub enum LogEntryKind {
     MergeTakenBack {
         number: IncidentNumber,
     },
-    /// The incident triggered again after it was resolved.
+    /// The incident triggered again after it was resolved. If the agent is the service, a server that was cut off had
+    /// resolved the incident without knowing of this alert.
     Reopened {
         /// The index of the alert.
         alert: u32,

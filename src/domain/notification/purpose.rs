@@ -89,7 +89,7 @@ impl Purpose {
 
     /// Whether the message only reports the incident's status. Such a message does not count as reaching anyone.
     pub fn informs(self) -> bool {
-        matches!(self, Self::StatusChange | Self::Post)
+        matches!(self, Self::StatusChange | Self::Post | Self::Notice(Notice::Reopened(_)))
     }
 
     pub fn is_about_incident(self) -> bool {

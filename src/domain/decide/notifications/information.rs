@@ -37,6 +37,9 @@ pub(crate) fn decide(draft: &mut Draft, before: &State) {
 
 /// Returns the incident whose level or status the fact may change.
 fn changed_incident(fact: &Fact) -> Option<IncidentNumber> {
+    if let Fact::IncidentPatched(patch) = fact {
+        return Some(patch.fields.number);
+    }
     let (Fact::LevelEntered { number, .. }
     | Fact::IncidentAcknowledged { number, .. }
     | Fact::SnoozeResumed { number, .. }
@@ -162,6 +165,17 @@ fn announce_reopening(draft: &mut Draft, old: &Incident, new: &Incident) {
     users.retain(|user| new.assignments.iter().all(|assignment| assignment.user != *user));
     for user in users {
         page::notify_promptly(draft, user, Notice::Reopened(new.number));
+    }
+}
+
+/// Notifies the assignees of an incident that has reopened without paging them. The notice belongs to the incident,
+/// so that it is handed over with the incident after a database outage.
+pub(crate) fn announce_reopening_to_assignees(draft: &mut Draft, incident: &Incident) {
+    let purpose = Purpose::Notice(Notice::Reopened(incident.number));
+    for assignment in &incident.assignments {
+        let Some(user) = draft.state.users.get(&assignment.user).cloned() else { continue };
+        let methods = page::first_written_methods(&user, incident.urgency);
+        page::send_to_user(draft, &user, Some(incident), purpose, |method| methods.contains(&method.id));
     }
 }
 

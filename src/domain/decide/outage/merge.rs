@@ -7,7 +7,7 @@ use std::sync::Arc;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
-use super::reconcile::{OverruledEvent, Reconciled, reconcile};
+use super::reconcile::{OverruledEvent, Reconciled, ReopenCause, Reopening, reconcile};
 use super::{Change, IncidentCopy, duplicates};
 use crate::access::actor::Agent;
 use crate::decide::Decision;
@@ -20,6 +20,7 @@ use crate::id::{AlertPosition, ContactMethodId, HeartbeatId, IncidentNumber, Use
 use crate::incident::patch::IncidentPatch;
 use crate::incident::{
     Alert, CancelReason, EscalateReason, Incident, LogEntry, LogEntryKind, PageId, PageState, ResolveReason,
+    Status,
 };
 use crate::notification::progress::{OpenPage, PageTransfer, ReplacedPages};
 use crate::notification::purpose::Purpose;
@@ -93,12 +94,12 @@ fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: Option<&Inci
     forget_earlier_actions(draft, &result.added);
 
     let mut announced = draft.state.clone();
-    if let Some(index) = result.fired_again {
+    if let Some(reopening) = &result.reopening {
         // The last thing that subscribers and team channels have heard is the resolve.
         if let Some(incident) = announced.incidents.get_mut(&number) {
-            Arc::make_mut(incident).status = theirs.status.clone();
+            Arc::make_mut(incident).status = reopening.overruled_status.clone();
         }
-        reopen(draft, AlertPosition { number, index });
+        reopen(draft, number, reopening);
     } else if result.overruled_event.is_some_and(|event| may_arrive_last(event, &copy.pages)) {
         publish::repeat_status(draft, number);
     }
@@ -107,6 +108,9 @@ fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: Option<&Inci
     page::decide(draft);
     information::decide(draft, &announced);
     publish::decide(draft, &announced);
+    if result.reopening.is_some() {
+        announce_if_still_acknowledged(draft, number);
+    }
 }
 
 fn may_arrive_last(event: OverruledEvent, their_pages: &[OpenPage]) -> bool {
@@ -129,28 +133,37 @@ fn drop_taken_group_keys(state: &State, incident: &mut Incident) {
     }
 }
 
-/// Pages for an alert that triggered after the other side had resolved its incident.
-fn reopen(draft: &mut Draft, position: AlertPosition) {
+/// Records that a resolve was overruled, and pages if nobody would otherwise respond to the open alert.
+fn reopen(draft: &mut Draft, number: IncidentNumber, reopening: &Reopening) {
+    let position = AlertPosition { number, index: reopening.alert };
     let Some((incident, alert)) = draft.state.alert(position) else { return };
-    let by = Agent::Integration(alert.integration);
-    // Whoever resolved the incident believes that it is over, so the next level's timer is not enough.
-    let starts_over = escalation::is_triggered(incident) && incident.hold.is_none();
+    let by = match reopening.cause {
+        ReopenCause::NewTrigger => Agent::Integration(alert.integration),
+        ReopenCause::StillFiring => Agent::Service(incident.service),
+    };
+    let is_paging = escalation::is_triggered(incident) && incident.hold.is_none();
     let mut reopened = Incident::clone(incident);
-    reopened.timeline.push(LogEntry {
-        at: draft.now,
-        agent: by,
-        what: LogEntryKind::Reopened { alert: position.index },
-    });
+    let what = LogEntryKind::Reopened { alert: position.index };
+    reopened.timeline.push(LogEntry { at: draft.now, agent: by, what });
     duplicates::replace(draft, reopened);
-    if starts_over {
-        draft.emit(Fact::PagesRecalled {
-            number: position.number,
-            reason: CancelReason::Resolved,
-            at: draft.now,
-        });
-        escalation::enter_level(draft, position.number, 1, 0, EscalateReason::Reopened, by);
-    } else {
-        replay::page_again(draft, position);
+    match reopening.cause {
+        // Whoever resolved the incident believes that it is over, so the next level's timer is not enough.
+        ReopenCause::NewTrigger if is_paging => {
+            draft.emit(Fact::PagesRecalled { number, reason: CancelReason::Resolved, at: draft.now });
+            escalation::enter_level(draft, number, 1, 0, EscalateReason::Reopened, by);
+        }
+        ReopenCause::StillFiring if !is_paging => {}
+        ReopenCause::NewTrigger | ReopenCause::StillFiring => replay::page_again(draft, position),
+    }
+}
+
+/// An incident that reopens as acknowledged pages nobody, so its assignees may still believe that it is over. Webhook
+/// subscribers would take it for triggered.
+fn announce_if_still_acknowledged(draft: &mut Draft, number: IncidentNumber) {
+    let Some(incident) = draft.incident(number).cloned() else { return };
+    if incident.status == Status::Acknowledged {
+        information::announce_reopening_to_assignees(draft, &incident);
+        publish::repeat_status(draft, number);
     }
 }
 
@@ -181,7 +194,10 @@ fn remember_triggers(draft: &mut Draft, ours: Option<&Incident>, theirs: &Incide
         let known = draft.state.outages.triggers.get(&key).cloned();
         let added = merged.events - before.map_or(0, |before| before.events);
         let latest_at = alert.latest_at.min(merged.latest_at);
-        let was_known = known.as_ref().map_or(before == Some(alert), |known| latest_at <= known.latest_at);
+        let first_at = alert.created_at.min(merged.created_at);
+        let covers_them =
+            |known: &HandledTriggers| known.first_at <= first_at && latest_at <= known.latest_at;
+        let was_known = known.as_ref().map_or(before == Some(alert), covers_them);
         if added == 0 && was_known {
             continue;
         }
@@ -189,7 +205,7 @@ fn remember_triggers(draft: &mut Draft, ours: Option<&Incident>, theirs: &Incide
             integration: alert.integration,
             dedup_key: alert.dedup_key.clone(),
             alert: position,
-            first_at: alert.created_at.min(merged.created_at),
+            first_at: known.as_ref().map_or(first_at, |known| known.first_at.min(first_at)),
             latest_at: known.as_ref().map_or(latest_at, |known| known.latest_at.max(latest_at)),
             pending: known.as_ref().map_or(0, |known| known.pending) + added,
             // The state tracks the latest of these times, so a slower clock must not set one back.

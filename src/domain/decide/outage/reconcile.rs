@@ -2,7 +2,7 @@
 //!
 //! Usually one version continues the other, and replaces it. If both have changed, the timelines and alerts are
 //! combined, and the status and escalation come from one side: a resolve wins over a responder's other actions, and
-//! those win over timers. A resolve never applies to a trigger that came after it.
+//! those win over timers. A resolve never applies to a trigger that came after it, or to an alert that it did not know.
 
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
@@ -10,7 +10,7 @@ use pd_base::time::Timestamp;
 use super::duplicates::has_same_key;
 use super::timelines;
 use crate::event::source_order::CLOCK_SKEW_MAX;
-use crate::incident::{Alert, Incident, LogEntry, LogEntryKind, NotifyOutcome, Status};
+use crate::incident::{Alert, Incident, LogEntry, LogEntryKind, NotifyOutcome, ResolveReason, Status};
 use crate::notification::progress::ReplacedPages;
 
 pub(super) struct Reconciled {
@@ -21,10 +21,26 @@ pub(super) struct Reconciled {
     /// it is left to the replay.
     pub(super) alert_indexes: Vec<Option<u32>>,
     pub(super) replaced_pages: ReplacedPages,
-    /// An alert that triggered on our side after their side had resolved the incident.
-    pub(super) fired_again: Option<u32>,
+    pub(super) reopening: Option<Reopening>,
     /// Set if webhook subscribers were told a status that the merge has overruled.
     pub(super) overruled_event: Option<OverruledEvent>,
+}
+
+/// One side has resolved the incident, but the other side has an alert that keeps it open.
+pub(super) struct Reopening {
+    pub(super) alert: u32,
+    pub(super) cause: ReopenCause,
+    /// The status on the side that resolved the incident.
+    pub(super) overruled_status: Status,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ReopenCause {
+    /// The alert triggered after the resolve, or the responder who resolved the incident never saw it.
+    NewTrigger,
+    /// The alert had joined the group before the other alerts were resolved. With the database, the incident would
+    /// never have closed.
+    StillFiring,
 }
 
 #[derive(Clone, Copy)]
@@ -41,7 +57,7 @@ pub(super) fn reconcile(ours: Option<&Incident>, theirs: &Incident) -> Reconcile
             added: theirs.timeline.clone(),
             alert_indexes: (0..).map(Some).take(theirs.alerts.len()).collect(),
             replaced_pages: ReplacedPages::All,
-            fired_again: None,
+            reopening: None,
             overruled_event: None,
         };
     };
@@ -53,13 +69,10 @@ pub(super) fn reconcile(ours: Option<&Incident>, theirs: &Incident) -> Reconcile
     let only_ours = timelines::difference(&ours.timeline, &theirs.timeline);
     let only_theirs = timelines::difference(&theirs.timeline, &ours.timeline);
 
-    let has_new_resolve =
-        ours.is_open() && !theirs.is_open() && !has_seen_resolve(ours, theirs.status_changed_at);
-    let fired_again =
-        (0..).zip(&alerts).find(|(_, alert)| has_new_resolve && alert.is_open()).map(|(index, _)| index);
+    let reopening = find_reopening(ours, &theirs, &alerts);
     let takes_theirs = match (ours.is_open(), theirs.is_open()) {
-        (true, false) => has_new_resolve && fired_again.is_none(),
-        (false, true) => has_seen_resolve(&theirs, ours.status_changed_at),
+        (true, false) => reopening.is_none() && !has_seen_resolve(ours, theirs.status_changed_at),
+        (false, true) => reopening.is_some() || has_seen_resolve(&theirs, ours.status_changed_at),
         _ if only_ours.is_empty() => !only_theirs.is_empty() || theirs.updated_at > ours.updated_at,
         (true, true) => {
             !only_theirs.is_empty() && progress(&theirs, &only_theirs) > progress(ours, &only_ours)
@@ -105,7 +118,35 @@ pub(super) fn reconcile(ours: Option<&Incident>, theirs: &Incident) -> Reconcile
             OverruledEvent::Earlier
         }
     });
-    Reconciled { incident, added: only_theirs, alert_indexes, replaced_pages, fired_again, overruled_event }
+    Reconciled { incident, added: only_theirs, alert_indexes, replaced_pages, reopening, overruled_event }
+}
+
+/// `alerts` are the combined alerts of both sides.
+fn find_reopening(ours: &Incident, theirs: &Incident, alerts: &[Alert]) -> Option<Reopening> {
+    let (open, closed) = if ours.is_open() { (ours, theirs) } else { (theirs, ours) };
+    if !open.is_open() || closed.is_open() || has_seen_resolve(open, closed.status_changed_at) {
+        return None;
+    }
+    let open_alerts = || (0..).zip(alerts).filter(|(_, alert)| alert.is_open());
+    let (alert, cause) = match open_alerts().find(|(_, alert)| was_still_firing(alert, closed)) {
+        Some((index, _)) => (index, ReopenCause::StillFiring),
+        None if ours.is_open() => (open_alerts().next()?.0, ReopenCause::NewTrigger),
+        // Their new triggers are left to the replay.
+        None => return None,
+    };
+    Some(Reopening { alert, cause, overruled_status: closed.status.clone() })
+}
+
+/// Whether the incident closed for lack of open alerts only because its side did not know this one.
+fn was_still_firing(alert: &Alert, closed: &Incident) -> bool {
+    let is_same_alert = |known: &Alert| {
+        has_same_key(known, alert)
+            && known.resolved_at.is_none_or(|at| at.plus(CLOCK_SKEW_MAX) >= alert.created_at)
+    };
+    matches!(closed.status, Status::Resolved { reason: ResolveReason::AlertsResolved, .. })
+        && alert.is_open()
+        && alert.created_at.plus(CLOCK_SKEW_MAX) < closed.status_changed_at
+        && !closed.alerts.iter().any(is_same_alert)
 }
 
 /// An acknowledgment does not cancel a snooze, so whoever snoozed `other` still expects to be paged again.
@@ -159,18 +200,13 @@ fn has_seen_resolve(incident: &Incident, at: Timestamp) -> bool {
 
 /// Returns the alerts of both sides, and the index that each of their alerts has among them.
 fn combine_alerts(ours: &Incident, theirs: &Incident) -> (Vec<Alert>, Vec<Option<u32>>) {
-    let accepts_alerts = ours.is_open() || has_seen_resolve(theirs, ours.status_changed_at);
+    let accepts_alerts = ours.is_open()
+        || has_seen_resolve(theirs, ours.status_changed_at)
+        || theirs.alerts.iter().any(|alert| was_still_firing(alert, ours));
     let mut alerts = ours.alerts.clone();
     let mut indexes = Vec::new();
     for (their_index, their_alert) in theirs.alerts.iter().enumerate() {
-        let is_same = |index: &usize| {
-            alerts.get(*index).is_some_and(|alert| {
-                has_same_key(alert, their_alert)
-                    && (alert.created_at == their_alert.created_at
-                        || (alert.is_open() && their_alert.is_open()))
-            })
-        };
-        let mut index = std::iter::once(their_index).chain(0..alerts.len()).find(is_same);
+        let mut index = find_counterpart(&alerts, their_alert, their_index);
         match index {
             Some(index) => update_alert(&mut alerts[index], their_alert, ours, theirs),
             None if accepts_alerts || !their_alert.is_open() => {
@@ -182,6 +218,20 @@ fn combine_alerts(ours: &Incident, theirs: &Incident) -> (Vec<Alert>, Vec<Option
         indexes.push(index.and_then(|index| u32::try_from(index).ok()));
     }
     (alerts, indexes)
+}
+
+/// Returns the index of our version of their alert. If both sides received it separately, its start times differ.
+fn find_counterpart(alerts: &[Alert], theirs: &Alert, likely_index: usize) -> Option<usize> {
+    let find = |is_match: &dyn Fn(&Alert) -> bool| {
+        let mut indexes = std::iter::once(likely_index).chain(0..alerts.len());
+        indexes
+            .find(|index| alerts.get(*index).is_some_and(|ours| has_same_key(ours, theirs) && is_match(ours)))
+    };
+    let outlasts_start = |alert: &Alert, other: &Alert| {
+        alert.moved.is_none() && alert.resolved_at.is_none_or(|at| at > other.created_at.plus(CLOCK_SKEW_MAX))
+    };
+    find(&|ours| ours.created_at == theirs.created_at || (ours.is_open() && theirs.is_open()))
+        .or_else(|| find(&|ours| outlasts_start(ours, theirs) && outlasts_start(theirs, ours)))
 }
 
 fn update_alert(alert: &mut Alert, their_alert: &Alert, ours: &Incident, theirs: &Incident) {
@@ -201,6 +251,8 @@ fn update_alert(alert: &mut Alert, their_alert: &Alert, ours: &Incident, theirs:
             }
             alert.resolved_at = Some(at);
         }
+        // The incident that they moved the alert to does not know our latest trigger.
+        (None, None) if their_alert.moved.is_some() && alert.latest_at > their_alert.latest_at => return,
         (None, None) | (Some(_), Some(_)) => {}
     }
     alert.moved = their_alert.moved;

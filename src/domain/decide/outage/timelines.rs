@@ -18,28 +18,33 @@ const RETRY_WITHIN: Duration = Duration::from_mins(2);
 pub(super) fn align(theirs: &[LogEntry], alert_indexes: &[Option<u32>], ours: &[LogEntry]) -> Vec<LogEntry> {
     let align_entry = |entry: &LogEntry| {
         let mut entry = entry.clone();
-        match &mut entry.what {
-            Kind::Repeated { alert, .. }
-            | Kind::AlertAdded { alert }
-            | Kind::AlertResolved { alert }
-            | Kind::Reopened { alert } => *alert = (*alert_indexes.get(*alert as usize)?)?,
-            Kind::Annotated { .. }
-            | Kind::Linked { .. }
-            | Kind::StatusUpdated { .. }
-            | Kind::MergedFrom { .. }
-            | Kind::Resolved { reason: ResolveReason::Merged { .. } } => {
-                let is_ours = |known: &&LogEntry| is_version_of(known, &entry) && !theirs.contains(known);
-                if !ours.contains(&entry)
-                    && let Some(known) = ours.iter().find(is_ours)
-                {
-                    return Some(known.clone());
-                }
-            }
-            _ => {}
+        if let Kind::Repeated { alert, .. }
+        | Kind::AlertAdded { alert }
+        | Kind::AlertResolved { alert }
+        | Kind::Reopened { alert } = &mut entry.what
+        {
+            *alert = (*alert_indexes.get(*alert as usize)?)?;
         }
-        Some(entry)
+        if !may_have_versions(&entry) || ours.contains(&entry) {
+            return Some(entry);
+        }
+        let our_version = ours.iter().find(|known| is_version_of(known, &entry) && !theirs.contains(known));
+        Some(our_version.cloned().unwrap_or(entry))
     };
     theirs.iter().filter_map(align_entry).collect()
+}
+
+/// Whether the entry can be edited, or be written by both sides for one cause.
+fn may_have_versions(entry: &LogEntry) -> bool {
+    match entry.what {
+        Kind::Annotated { .. }
+        | Kind::Linked { .. }
+        | Kind::StatusUpdated { .. }
+        | Kind::MergedFrom { .. }
+        | Kind::Resolved { reason: ResolveReason::Merged { .. } } => true,
+        Kind::Reopened { .. } => matches!(entry.agent, Agent::Service(_)),
+        _ => false,
+    }
 }
 
 /// Whether our entry is their entry after an edit, or comes from the same request.

@@ -18,7 +18,7 @@ use crate::evolve::{evolve, snapshot};
 use crate::fact::Fact;
 use crate::id::IncidentNumber;
 use crate::incident::event_type::{EventType, IncidentEvent};
-use crate::incident::{Incident, LogEntryKind, ResolveReason, Status};
+use crate::incident::{EscalateReason, Incident, LogEntryKind, ResolveReason, Status};
 use crate::notification::purpose::Purpose;
 use crate::notification::webhook::Scope;
 use crate::service::Grouping;
@@ -37,6 +37,7 @@ struct Outage {
     servers: BTreeMap<&'static str, Server>,
     notes: usize,
     pages_in_recovery: usize,
+    notices_in_recovery: usize,
     events_in_recovery: Vec<EventType>,
 }
 
@@ -51,8 +52,20 @@ impl Outage {
             servers: BTreeMap::new(),
             notes: 0,
             pages_in_recovery: 0,
+            notices_in_recovery: 0,
             events_in_recovery: Vec::new(),
         }
+    }
+
+    fn group_alerts(&mut self) {
+        let change = ServiceChange { grouping: Some(Some(Grouping::Time(None))), ..ServiceChange::default() };
+        self.world
+            .accepts(None, Operation::UpdateService { id: self.world.service, change: Box::new(change) });
+    }
+
+    fn subscribe(&mut self, events: &[&str]) {
+        let webhook = subscription(Scope::Account, events);
+        evolve(&mut self.world.state, &Fact::ObjectSaved(Box::new(StoredObject::Webhook(webhook))));
     }
 
     /// Runs steps such as `a trigger`, ten seconds apart. `db` is a server that has the database. `cut` cuts off `a`
@@ -181,8 +194,14 @@ impl Outage {
             }
         }
         facts.extend(world.decide(&replay));
-        self.pages_in_recovery += facts.iter().filter(|fact| matches!(fact, Fact::UserPaged(_))).count();
         for fact in facts {
+            match &fact {
+                Fact::UserPaged(paged) if matches!(paged.purpose, Purpose::Notice(_)) => {
+                    self.notices_in_recovery += 1
+                }
+                Fact::UserPaged(_) => self.pages_in_recovery += 1,
+                _ => {}
+            }
             let Fact::EventsPublished { events, .. } = fact else { continue };
             for published in events {
                 if let Purpose::Event(event) = published.1 {
@@ -271,6 +290,63 @@ fn recovery_pages_only_for_what_nobody_has_seen() {
 }
 
 #[test]
+fn group_continues_if_another_server_had_added_an_alert_before_it_closed() {
+    for (script, incidents) in [
+        ("db ack x; cut; b trigger y; a resolve x", "#1 acknowledged x1"),
+        ("db snooze x; cut; b trigger y; a resolve x", "#1 snoozed x1"),
+        ("cut; b trigger y; b timeout; a resolve x", "#1 level 2 x1"),
+        ("db ack x; cut; b trigger y; db resolve x", "#1 acknowledged x1"),
+        ("db ack x; cut; b trigger y; a resolve x; b resolve y", "#1 resolved x1"),
+        ("db ack x; cut; b trigger y; a resolve x; a resolve y", "#1 resolved x1"),
+        ("db ack x; cut; a trigger y; b trigger y; a resolve x; a resolve y", "#1 resolved x1"),
+        ("db ack x; cut; a trigger y; b trigger y; a tells b; b tells a; a close x", "#1 resolved x1"),
+    ] {
+        for ending in ["a recover", "b recover", "a tells b; b tells a", "b tells a; a tells b"] {
+            let mut outage = Outage::new();
+            outage.group_alerts();
+            outage.run(&format!("db trigger x; {script}; {ending}; a recover; b recover"));
+            let result = (outage.incidents(), outage.pages_in_recovery);
+            assert_eq!(result, (incidents.to_owned(), 0), "{script}; {ending}");
+        }
+    }
+}
+
+#[test]
+fn alert_that_arrives_after_its_group_closed_pages() {
+    for first in ["a", "b"] {
+        let mut outage = Outage::new();
+        outage.group_alerts();
+        outage.run("db trigger x; db ack x; cut; a resolve x; b trigger y");
+        outage.run(&format!("{first} recover; a recover; b recover"));
+        assert_eq!(outage.pages_in_recovery, 1, "{first}: {}", outage.incidents());
+    }
+}
+
+#[test]
+fn assignee_and_subscribers_learn_that_a_group_is_acknowledged_again() {
+    let mut outage = Outage::new();
+    outage.group_alerts();
+    outage.subscribe(&["acknowledged", "reopened", "resolved"]);
+    outage.run("db trigger x; db ack x; cut; b trigger y; a resolve x; a recover; b recover");
+    assert_eq!(outage.events_in_recovery, [EventType::Reopened, EventType::Acknowledged]);
+    assert_eq!(outage.notices_in_recovery, 1);
+}
+
+#[test]
+fn group_that_both_sides_reopen_has_one_notice() {
+    let mut outage = Outage::new();
+    outage.group_alerts();
+    outage.run("db trigger x; db ack x; cut; b trigger y; a resolve x");
+    let closed = outage.servers["a"].state.copy_of(IncidentNumber::new(1)).unwrap();
+    outage.run("b tells a");
+    let now = outage.world.now.plus(Duration::from_secs(1));
+    let reopened_by_b = outage.servers["b"].state.merge(&closed, now).changes.pop().unwrap();
+    let merged = outage.servers["a"].state.merge(&reopened_by_b, now).state;
+    let notices = merged.notify.pages.values().filter(|page| matches!(page.purpose, Purpose::Notice(_)));
+    assert_eq!(notices.count(), 1);
+}
+
+#[test]
 fn trigger_is_not_lost_in_a_duplicate_that_the_database_has_resolved() {
     for exchange in ["a tells b", "b tells db; a tells b"] {
         let mut outage = Outage::new();
@@ -279,6 +355,15 @@ fn trigger_is_not_lost_in_a_duplicate_that_the_database_has_resolved() {
         ));
         assert_eq!(outage.world.state.open_alerts.len(), 1, "{exchange}: {}", outage.incidents());
     }
+}
+
+#[test]
+fn trigger_is_not_lost_in_a_grouped_alert_that_another_server_has_moved() {
+    let mut outage = Outage::new();
+    outage.group_alerts();
+    outage.run("db trigger x; cut; a trigger y; b resolve x; b trigger x; a tells b; a trigger x; b ack x");
+    outage.run("b tells a; a resolve x; db trigger x; a tells b; a recover; b recover");
+    assert_eq!(outage.world.state.open_alerts.len(), 2, "{}", outage.incidents());
 }
 
 #[test]
@@ -302,8 +387,7 @@ fn subscribers_get_the_status_again_if_their_last_event_was_overruled() {
         ("a ack; a close", &[]),
     ] {
         let mut outage = Outage::new();
-        let webhook = subscription(Scope::Account, &["acknowledged", "resolved"]);
-        evolve(&mut outage.world.state, &Fact::ObjectSaved(Box::new(StoredObject::Webhook(webhook))));
+        outage.subscribe(&["acknowledged", "resolved"]);
         outage.run(&format!("db trigger; cut; {script}; a recover; b recover"));
         assert_eq!(outage.events_in_recovery, expected, "{script}");
     }
@@ -338,6 +422,27 @@ fn configuration_cannot_change_without_the_database() {
 
 proptest! {
     #[test]
+    fn recovery_is_quiet_if_nothing_triggers_after_a_resolve(
+        before in prop::collection::vec("(a|b|db) (trigger|trigger|ack|snooze) [xyz]|a tells b|b tells a", 1..8),
+        after in prop::collection::vec("(a|b|db) (resolve|resolve|ack) [xyz]|a tells b|b tells a", 0..8),
+        first in "[ab]",
+        is_grouped: bool,
+    ) {
+        let mut outage = Outage::new();
+        if is_grouped {
+            outage.group_alerts();
+        }
+        let steps = [before, after].concat().join("; ");
+        outage.run(&format!("db trigger x; cut; {steps}; {first} recover; a recover; b recover"));
+        prop_assert_eq!(outage.pages_in_recovery, 0, "{}", outage.incidents());
+        let mut entries = outage.world.state.incidents.values().flat_map(|incident| &incident.timeline);
+        let has_started_over = entries.any(|entry| {
+            matches!(entry.what, LogEntryKind::Unacknowledged { .. } | LogEntryKind::Escalated { reason: EscalateReason::Reopened, .. })
+        });
+        prop_assert!(!has_started_over, "{}", outage.incidents());
+    }
+
+    #[test]
     fn no_note_or_later_trigger_is_lost(
         steps in prop::collection::vec("(a|b|db) (trigger|trigger|resolve|ack|close|note|timeout) [xy]|(a|b|db) (trigger|trigger|resolve|close|ack|snooze) x|(a tells b|b tells a|[ab] tells db)", 1..14),
         first in "[ab]",
@@ -345,8 +450,7 @@ proptest! {
     ) {
         let mut outage = Outage::new();
         if is_grouped {
-            let change = ServiceChange { grouping: Some(Some(Grouping::Time(None))), ..ServiceChange::default() };
-            outage.world.accepts(None, Operation::UpdateService { id: outage.world.service, change: Box::new(change) });
+            outage.group_alerts();
         }
         outage.run(&format!("db trigger x; cut; {}; {first} recover; a recover; b recover", steps.join("; ")));
         let incidents = || outage.world.state.incidents.values();
@@ -357,7 +461,8 @@ proptest! {
             let open = alerts.filter(|alert| alert.is_open() && alert.dedup_key.as_str() == key).count();
             let last = |action: &str| steps.iter().rposition(|step| step.contains(action));
             let must_be_open = last(&format!("trigger {key}")) > last(&format!("resolve {key}")).max(last("close"));
-            prop_assert!((usize::from(must_be_open)..=1).contains(&open), "{key} has {open} open alerts");
+            let may_be_open = last(&format!("trigger {key}")) >= last(&format!("resolve {key}"));
+            prop_assert!((usize::from(must_be_open)..=usize::from(may_be_open)).contains(&open), "{key} has {open} open alerts");
         }
     }
 }
