@@ -150,7 +150,9 @@ fn occurred_at(message: &Message, about: &AboutIncident) -> Timestamp {
                 incident.responders.iter().find(|known| Some(known.user) == message.to.recipient.user());
             request.map_or(message.at, |request| request.requested_at)
         }
-        Purpose::StatusUpdate { entry } => incident.log_entry(entry).map_or(message.at, |entry| entry.at),
+        Purpose::StatusUpdate { entry } => {
+            incident.status_update_entry(entry).map_or(message.at, |entry| entry.at)
+        }
         Purpose::Escalated | Purpose::Reassigned => incident
             .assignments
             .iter()

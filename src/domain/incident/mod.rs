@@ -258,6 +258,14 @@ impl Incident {
         self.log_entries().find(|(i, _)| *i == index).map(|(_, entry)| entry)
     }
 
+    /// Returns the status update that was written at this index. Merging timelines after a database outage may have
+    /// moved it to a later one.
+    pub fn status_update_entry(&self, index: u32) -> Option<&LogEntry> {
+        let mut candidates =
+            self.log_entries().filter(|(current, _)| *current >= index).map(|(_, entry)| entry);
+        candidates.find(|entry| matches!(entry.what, LogEntryKind::StatusUpdated { .. }))
+    }
+
     /// Returns the number of entries ever written to the timeline, which is also the index of the next entry.
     pub fn log_entries_total(&self) -> u32 {
         self.timeline.iter().fold(0, |sum: u32, entry| sum.saturating_add(entry.what.index_count()))

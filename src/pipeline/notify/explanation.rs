@@ -66,10 +66,7 @@ pub(super) fn why(
             )
         }
         Purpose::StatusUpdate { entry } => {
-            // Merging timelines after a database outage may have moved the update to a later position.
-            let (_, entry) = incident.log_entries().find(|(index, later)| {
-                *index >= entry && matches!(later.what, LogEntryKind::StatusUpdated { .. })
-            })?;
+            let entry = incident.status_update_entry(entry)?;
             let LogEntryKind::StatusUpdated { subject, message, .. } = &entry.what else { return None };
             format!("update from {}{}: {message}", agent_name(state, entry.agent), suffix(subject))
         }
