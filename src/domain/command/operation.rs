@@ -23,7 +23,7 @@ use crate::id::{
     MaintenanceWindowId, NotificationRuleId, ObjectId, OverrideId, PolicyId, ScheduleId, ServiceId, TeamId,
     TokenId, UserId,
 };
-use crate::incident::event_type::ArchivedEvent;
+use crate::incident::event_type::ScopedEvent;
 use crate::incident::status_update::{LateUpdate, UpdateRecipients};
 use crate::notification::forward::queue::Progress;
 use crate::notification::reply::poll::PollChange;
@@ -502,7 +502,7 @@ pub enum Operation {
         recipients: Arc<UpdateRecipients>,
     },
     /// Send webhook subscriptions the event for a note or status update that has been added to an archived incident.
-    PublishArchivedEvent(ArchivedEvent),
+    PublishArchivedEvent(ScopedEvent),
 }
 
 impl Operation {

@@ -141,7 +141,7 @@ pub(crate) fn execute_for(
         Operation::SendLateUpdate { update, recipients } => {
             status_update::send_late(draft, update, recipients)
         }
-        Operation::PublishArchivedEvent(event) => Ok(publish::archived_event(draft, event)),
+        Operation::PublishArchivedEvent(event) => Ok(publish::single_event(draft, event)),
         Operation::UpdateIncidents(changes) => {
             let kind = undo::action_kind(changes);
             let incidents = changes.iter().map(|change| change.number).collect();

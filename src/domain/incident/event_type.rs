@@ -196,10 +196,11 @@ impl IncidentEvent {
 
     /// Returns the event's log entry and its current index.
     pub fn find_entry(self, incident: &Incident) -> Option<(u32, &LogEntry)> {
-        let is_match =
-            |entry: &LogEntry| Some(entry.at) == self.at && EventType::of(&entry.what) == Some(self.what);
-        let matches = incident.log_entries().filter(|(_, entry)| is_match(entry));
-        let nearest = matches.min_by_key(|(index, _)| index.abs_diff(self.entry));
+        let nearest = self.at.and_then(|at| {
+            let is_match = |entry: &LogEntry| entry.at == at && EventType::of(&entry.what) == Some(self.what);
+            let matches = incident.log_entries().filter(|(_, entry)| is_match(entry));
+            matches.min_by_key(|(index, _)| index.abs_diff(self.entry))
+        });
         nearest.or_else(|| Some((self.entry, incident.log_entry(self.entry)?)))
     }
 
@@ -215,17 +216,16 @@ impl IncidentEvent {
     }
 }
 
-/// An event of an archived incident. The state no longer has the incident, so this includes the fields that select
-/// the subscribers.
+/// An event together with the fields that select its subscribers, because the incident may have been archived.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct ArchivedEvent {
+pub struct ScopedEvent {
     pub number: IncidentNumber,
     pub service: ServiceId,
     pub policy: PolicyId,
     pub event: IncidentEvent,
 }
 
-impl ArchivedEvent {
+impl ScopedEvent {
     /// Returns the event for a log entry that was added to an archived incident, if the entry has one.
     pub(crate) fn of(incident: &Incident, entry: u32) -> Option<Self> {
         if !is_announced(incident) {

@@ -15,7 +15,7 @@ use crate::decide::command::execute_for;
 use crate::decide::draft::Draft;
 use crate::decide::notifications::publish;
 use crate::decide::paging::page;
-use crate::incident::event_type::ArchivedEvent;
+use crate::incident::event_type::ScopedEvent;
 use crate::incident::status_update::{LateUpdate, UpdateRecipients};
 use crate::incident::{Incident, LogEntryKind};
 use crate::state::State;
@@ -28,7 +28,7 @@ pub struct AmendedIncident {
     /// The operation that sends the resulting messages. Submit it once the incident is stored in the archive.
     pub follow_up: Option<Operation>,
     /// The event to publish once the incident is stored in the archive, if any subscription wants it.
-    pub event: Option<ArchivedEvent>,
+    pub event: Option<ScopedEvent>,
 }
 
 /// Applies an operation to an archived incident. A note or update that the actor has already added at or after
@@ -89,11 +89,11 @@ pub fn amend_archived(
 }
 
 /// Returns the event for a new note or status update. The other changes have no events, even on a live incident.
-fn event(incident: &Incident, operation: &Operation, output: &CommandOutput) -> Option<ArchivedEvent> {
+fn event(incident: &Incident, operation: &Operation, output: &CommandOutput) -> Option<ScopedEvent> {
     match (operation, output) {
         (Operation::AddNote { .. }, CommandOutput::Note(_, index))
         | (Operation::UpdateStatus { .. }, CommandOutput::Entry(_, index)) => {
-            ArchivedEvent::of(incident, *index)
+            ScopedEvent::of(incident, *index)
         }
         _ => None,
     }

@@ -8,7 +8,7 @@ use crate::decide::draft::Draft;
 use crate::fact::{Fact, PublishedEvent};
 use crate::id::{IncidentNumber, ObjectId, TeamId};
 use crate::incident::NotifyOutcome;
-use crate::incident::event_type::{ArchivedEvent, IncidentEvent};
+use crate::incident::event_type::{IncidentEvent, ScopedEvent};
 use crate::notification::purpose::Purpose;
 use crate::state::State;
 use crate::state::subscribers::Subscriber;
@@ -62,11 +62,11 @@ pub(crate) fn decide(draft: &mut Draft, before: &State) {
     }
 }
 
-/// Publishes an event of an archived incident. [`decide`] cannot derive it, because the state does not change.
-pub(crate) fn archived_event(draft: &mut Draft, archived: &ArchivedEvent) -> CommandOutput {
-    let to = subscribers_to(&draft.state, archived, draft.now);
+/// Publishes an event that [`decide`] cannot derive, because the state does not change.
+pub(crate) fn single_event(draft: &mut Draft, scoped: &ScopedEvent) -> CommandOutput {
+    let to = subscribers_to(&draft.state, scoped, draft.now);
     if !to.is_empty() {
-        let events = vec![PublishedEvent(Some(archived.number), Purpose::Event(archived.event))];
+        let events = vec![PublishedEvent(Some(scoped.number), Purpose::Event(scoped.event))];
         draft.emit(Fact::EventsPublished { to, events, first: draft.next_page_id(), at: draft.now });
     }
     CommandOutput::Changed
@@ -76,15 +76,15 @@ pub(crate) fn archived_event(draft: &mut Draft, archived: &ArchivedEvent) -> Com
 pub(crate) fn repeat_status(draft: &mut Draft, number: IncidentNumber) {
     let Some(incident) = draft.incident(number) else { return };
     let Some(event) = IncidentEvent::repeat_status(incident) else { return };
-    let repeated = ArchivedEvent { number, service: incident.service, policy: incident.policy, event };
-    archived_event(draft, &repeated);
+    let repeated = ScopedEvent { number, service: incident.service, policy: incident.policy, event };
+    single_event(draft, &repeated);
 }
 
 /// Returns the enabled subscribers that want this event.
-pub(crate) fn subscribers_to(state: &State, archived: &ArchivedEvent, now: Timestamp) -> Vec<ObjectId> {
-    let teams: Vec<TeamId> = state.teams.referrers(archived.policy).map(|team| team.id).collect();
+pub(crate) fn subscribers_to(state: &State, scoped: &ScopedEvent, now: Timestamp) -> Vec<ObjectId> {
+    let teams: Vec<TeamId> = state.teams.referrers(scoped.policy).map(|team| team.id).collect();
     let wanting = state.subscribers().filter(|(_, subscriber)| {
-        subscriber.endpoint().is_on(now) && subscriber.wants(archived.event.what, archived.service, &teams)
+        subscriber.endpoint().is_on(now) && subscriber.wants(scoped.event.what, scoped.service, &teams)
     });
     wanting.map(|(id, _)| id).collect()
 }
