@@ -280,6 +280,9 @@ pub enum SubmitError {
     /// The store failed. The command was not stored; it can be sent again later.
     #[error("the command could not be stored: {reason}")]
     Unavailable { reason: String, retry_after: Duration },
+    /// The server is working without its database, which this command needs.
+    #[error("{reason}")]
+    NeedsDatabase { reason: &'static str, retry_after: Duration },
     /// Too many commands are waiting. The command was not stored; it can be sent again later.
     #[error("too many requests are queued")]
     Overloaded { retry_after: Duration },

@@ -243,6 +243,7 @@ impl From<SubmitError> for Error {
                 let error = format!("{text}; no changes were made, try again later");
                 Self::unavailable(error, retry_after)
             }
+            SubmitError::NeedsDatabase { retry_after, .. } => Self::unavailable(text, retry_after),
             SubmitError::Overloaded { retry_after } => Self::too_many(retry_after),
             SubmitError::Pending { .. } => {
                 let error = format!(

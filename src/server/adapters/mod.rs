@@ -116,10 +116,9 @@ impl api::Commands for CommandSubmitter {
                 SubmitError::Rejected(IngestError::Overloaded) => {
                     api::SubmitError::Overloaded { retry_after: retry_after() }
                 }
-                SubmitError::NeedsDatabase(reason) => api::SubmitError::Unavailable {
-                    reason: reason.to_owned(),
-                    retry_after: OUTAGE_RETRY_AFTER,
-                },
+                SubmitError::NeedsDatabase(reason) => {
+                    api::SubmitError::NeedsDatabase { reason, retry_after: OUTAGE_RETRY_AFTER }
+                }
                 SubmitError::Rejected(reason) => {
                     api::SubmitError::Unavailable { reason: reason.to_string(), retry_after: retry_after() }
                 }
