@@ -509,15 +509,7 @@ async fn callback_status_tells_provider_whether_to_retry() {
 async fn duplicate_delivery_failure_callback_is_recorded_once() {
     let fixture = installation();
     record_sent_sms(&fixture, &[("SM1", 1, 0)]).await;
-    let method = user(&fixture, "eve")
-        .contact_methods
-        .iter()
-        .find(|method| method.channel == Channel::Sms)
-        .unwrap()
-        .id;
-    let token = fixture
-        .keyring
-        .sign_reply_token(&ReplyGrant { contact_method: method, ..grant(&fixture, "eve", &[1]) });
+    let token = sms_token(&fixture);
     for _ in 0..2 {
         assert_eq!(call_back(&fixture, &format!("undelivered SM1 {token}")).await, (200, String::new()));
     }
@@ -527,4 +519,33 @@ async fn duplicate_delivery_failure_callback_is_recorded_once() {
         .filter(|text| *text == "Notification to eve by SMS was not delivered: handset off")
         .count();
     assert_eq!(report_count, 1, "{entries:?}");
+}
+
+#[tokio::test]
+async fn delivery_failure_does_not_wait_for_an_outcome_that_the_timeline_has_dropped() {
+    let fixture = installation();
+    let failed_attempts = |count| {
+        for _ in 0..count {
+            fixture.notify(notify::Fact::AttemptFailed {
+                number: IncidentNumber::new(1),
+                user: user(&fixture, "eve").id,
+                channel: Channel::Email,
+                reason: "busy".into(),
+                at: START.plus(Duration::from_mins(10)),
+            });
+        }
+    };
+    failed_attempts(100);
+    record_sent_sms(&fixture, &[("SM1", 1, 0)]).await;
+    let token = sms_token(&fixture);
+    fixture.advance(600);
+    failed_attempts(1_000);
+    assert_eq!(call_back(&fixture, &format!("undelivered SM1 {token}")).await, (200, String::new()));
+}
+
+/// Returns the token of an SMS to `eve` about incident 1.
+fn sms_token(fixture: &Fixture) -> String {
+    let eve = user(fixture, "eve");
+    let method = eve.contact_methods.iter().find(|method| method.channel == Channel::Sms).unwrap();
+    fixture.keyring.sign_reply_token(&ReplyGrant { contact_method: method.id, ..grant(fixture, "eve", &[1]) })
 }
