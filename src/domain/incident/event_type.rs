@@ -188,10 +188,17 @@ impl IncidentEvent {
             Status::Acknowledged => *what == EventType::Acknowledged,
             Status::Resolved { .. } => *what == EventType::Resolved,
         };
-        incident.log_entries().rev().find_map(|(entry, log_entry)| {
-            let what = EventType::of(&log_entry.what).filter(announces_status)?;
-            Some(Self { what, entry, part: incident.log_entries_total(), at: Some(log_entry.at) })
-        })
+        let announcement = incident.log_entries().rev().find_map(|(entry, log_entry)| {
+            Some((EventType::of(&log_entry.what).filter(announces_status)?, (entry, log_entry)))
+        });
+        let (what, (entry, log_entry)) = match announcement {
+            // The incident has never left its first level, but another server has reported it as acknowledged.
+            None if incident.status == Status::Triggered => {
+                (EventType::Unacknowledged, incident.log_entries().next_back()?)
+            }
+            found => found?,
+        };
+        Some(Self { what, entry, part: incident.log_entries_total(), at: Some(log_entry.at) })
     }
 
     /// Returns the event's log entry and its current index.

@@ -445,7 +445,7 @@ pub(super) fn resolve_alert(
     by: Agent,
     event: Option<fact::Close>,
 ) {
-    let at = event.map_or(draft.now, |close| draft.event_time(close.accepted_at));
+    let at = event.map_or(draft.now, |close| replay::resolve_time(draft, number, close));
     draft.emit(Fact::AlertResolved { number, alert, by, at, event });
     let has_open_alert = |incident: &Arc<Incident>| incident.alerts.iter().any(|alert| alert.is_open());
     if draft.open_incident(number).is_some_and(|incident| !has_open_alert(incident)) {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::mutants::{self, Mutant};
+use pd_base::time::Timestamp;
 
 use crate::access::actor::Agent;
 use crate::decide::draft::Draft;
@@ -12,8 +13,8 @@ use crate::decide::paging::escalation;
 use crate::event::source_order::CLOCK_SKEW_MAX;
 use crate::event::unapplied::Reason;
 use crate::event::{DedupKey, Event, EventAction};
-use crate::fact::Fact;
-use crate::id::{AlertPosition, IntegrationId};
+use crate::fact::{Close, Fact};
+use crate::id::{AlertPosition, IncidentNumber, IntegrationId};
 use crate::incident::{EscalateReason, Incident, LogEntryKind, Status, UnacknowledgeReason};
 use crate::system::outage::HandledTriggers;
 
@@ -88,6 +89,15 @@ pub(super) fn was_quarantine_resolved(draft: &Draft, incident_key: &DedupKey, ev
     };
     draft.state.is_replayed(event.address)
         && draft.state.incidents.values().rev().take(SEARCHED_MAX).any(covers_event)
+}
+
+/// Returns the time to record for a resolve event. The time of its replay would make it appear to cover the later
+/// triggers of a server that has not recovered yet.
+pub(super) fn resolve_time(draft: &Draft, number: IncidentNumber, resolve: Close) -> Timestamp {
+    match draft.incident(number).filter(|_| draft.state.is_replayed(resolve.address)) {
+        Some(incident) => resolve.accepted_at.max(incident.created_at).min(draft.now),
+        None => draft.event_time(resolve.accepted_at),
+    }
 }
 
 /// Returns how long to delay the first page for a replayed alert, in case its resolve event arrives in one of the

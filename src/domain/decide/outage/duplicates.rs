@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use pd_base::time::Timestamp;
 
-use super::reconcile::{keep_snooze, response_rank};
+use super::reconcile::{accepts_snooze, is_urgent, keep_snooze, response_rank};
 use super::timelines;
 use crate::access::actor::Agent;
 use crate::decide::draft::Draft;
@@ -17,7 +17,6 @@ use crate::id::{AlertPosition, IncidentNumber};
 use crate::incident::patch::IncidentPatch;
 use crate::incident::{Alert, Incident, LogEntry, LogEntryKind, ResolveReason, Status};
 use crate::state::State;
-use crate::user::Urgency;
 
 /// Returns the other open incidents that have one of this incident's keys.
 pub(super) fn find(state: &State, incident: &Incident) -> BTreeSet<IncidentNumber> {
@@ -110,7 +109,9 @@ fn resolve_finished_alerts(draft: &mut Draft, number: IncidentNumber, theirs: &I
         // Keep the original time. The current time would make the resolve apply to later triggers, too.
         draft.emit(Fact::AlertResolved { number, alert: index, by, at, event: None });
         if draft.open_incident(number).is_some_and(|incident| !incident.alerts.iter().any(Alert::is_open)) {
-            draft.emit(Fact::IncidentResolved { number, by, reason: ResolveReason::AlertsResolved, at });
+            let reason =
+                if by.user().is_some() { ResolveReason::Requested } else { ResolveReason::AlertsResolved };
+            draft.emit(Fact::IncidentResolved { number, by, reason, at });
         }
     }
 }
@@ -160,10 +161,9 @@ fn combine(draft: &mut Draft, first: IncidentNumber, second: IncidentNumber) {
     };
     let mut both = [Incident::clone(first), Incident::clone(second)];
     both.sort_by_cached_key(|incident| {
-        let wakes_someone = incident.urgency == Urgency::High && incident.hold.is_none();
         // Each side ranks the two at a different moment, so the ranking ignores details that change often.
         (
-            wakes_someone,
+            is_urgent(incident),
             response_rank(incident, &incident.timeline),
             Reverse((incident.created_at, incident.number)),
         )
@@ -200,13 +200,13 @@ fn combine(draft: &mut Draft, first: IncidentNumber, second: IncidentNumber) {
 fn acknowledge_merge_target(draft: &mut Draft, theirs: &Incident, acted_at: Timestamp) {
     let status = draft.incident(theirs.number).map(|ours| &ours.status);
     let Some(&Status::Resolved { reason: ResolveReason::Merged { into }, .. }) = status else { return };
+    let snoozed_until = theirs.unacknowledge_at.filter(|_| theirs.snoozed);
     let is_same_problem = draft.open_incident(into).is_some_and(|target| {
         let was_seen = |alert: &Alert| theirs.alerts.iter().any(|seen| has_same_key(seen, alert));
         let is_untouched = target.status == Status::Triggered
             && target.status_changed_at <= acted_at
             && timelines::last_intervention(&target.timeline) < Some(acted_at);
-        let lacks_snooze =
-            theirs.snoozed && target.status == Status::Acknowledged && target.unacknowledge_at.is_none();
+        let lacks_snooze = snoozed_until.is_some_and(|until| accepts_snooze(target, until));
         (is_untouched || lacks_snooze)
             && target.urgency == theirs.urgency
             && target.alerts.iter().all(was_seen)
@@ -214,7 +214,7 @@ fn acknowledge_merge_target(draft: &mut Draft, theirs: &Incident, acted_at: Time
     if !is_same_problem {
         return;
     }
-    match theirs.unacknowledge_at.filter(|_| theirs.snoozed) {
+    match snoozed_until {
         Some(until) => acknowledgement::snooze(draft, into, theirs.status_changed_by, until),
         None => acknowledgement::acknowledge(draft, into, theirs.status_changed_by),
     }

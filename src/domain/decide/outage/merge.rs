@@ -7,21 +7,18 @@ use std::sync::Arc;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
-use super::reconcile::{OverruledEvent, Reconciled, ReopenCause, Reopening, reconcile};
-use super::{Change, IncidentCopy, duplicates};
+use super::reconcile::{OverruledEvent, Reconciled, reconcile};
+use super::{Change, IncidentCopy, duplicates, reopening};
 use crate::access::actor::Agent;
 use crate::decide::Decision;
 use crate::decide::draft::Draft;
-use crate::decide::events::{self, replay};
+use crate::decide::events;
 use crate::decide::notifications::{information, publish};
-use crate::decide::paging::{escalation, page};
+use crate::decide::paging::page;
 use crate::fact::Fact;
 use crate::id::{AlertPosition, ContactMethodId, HeartbeatId, IncidentNumber, UserId};
 use crate::incident::patch::IncidentPatch;
-use crate::incident::{
-    Alert, CancelReason, EscalateReason, Incident, LogEntry, LogEntryKind, PageId, PageState, ResolveReason,
-    Status,
-};
+use crate::incident::{Alert, Incident, LogEntry, PageId, PageState, ResolveReason};
 use crate::notification::progress::{OpenPage, PageTransfer, ReplacedPages};
 use crate::notification::purpose::Purpose;
 use crate::notification::reply::conversation::{Delivery, MessageNote, SentMessage};
@@ -94,13 +91,18 @@ fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: Option<&Inci
     forget_earlier_actions(draft, &result.added);
 
     let mut announced = draft.state.clone();
+    for response in &result.responses {
+        reopening::restore_response(draft, number, response);
+    }
     if let Some(reopening) = &result.reopening {
         // The last thing that subscribers and team channels have heard is the resolve.
         if let Some(incident) = announced.incidents.get_mut(&number) {
             Arc::make_mut(incident).status = reopening.overruled_status.clone();
         }
-        reopen(draft, number, reopening);
-    } else if result.overruled_event.is_some_and(|event| may_arrive_last(event, &copy.pages)) {
+        reopening::apply(draft, number, reopening);
+    } else if !result.responses.is_empty()
+        || result.overruled_event.is_some_and(|event| may_arrive_last(event, &copy.pages))
+    {
         publish::repeat_status(draft, number);
     }
     resolve_if_no_alert_is_open(draft, number);
@@ -109,7 +111,7 @@ fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: Option<&Inci
     information::decide(draft, &announced);
     publish::decide(draft, &announced);
     if result.reopening.is_some() {
-        announce_if_still_acknowledged(draft, number);
+        reopening::announce_if_still_acknowledged(draft, number);
     }
 }
 
@@ -130,40 +132,6 @@ fn drop_taken_group_keys(state: &State, incident: &mut Incident) {
     group.keys.retain(|key| state.groups.get(&(service, key.clone())).is_none_or(|holder| *holder == number));
     if group.keys.is_empty() {
         incident.group = None;
-    }
-}
-
-/// Records that a resolve was overruled, and pages if nobody would otherwise respond to the open alert.
-fn reopen(draft: &mut Draft, number: IncidentNumber, reopening: &Reopening) {
-    let position = AlertPosition { number, index: reopening.alert };
-    let Some((incident, alert)) = draft.state.alert(position) else { return };
-    let by = match reopening.cause {
-        ReopenCause::NewTrigger => Agent::Integration(alert.integration),
-        ReopenCause::StillFiring => Agent::Service(incident.service),
-    };
-    let is_paging = escalation::is_triggered(incident) && incident.hold.is_none();
-    let mut reopened = Incident::clone(incident);
-    let what = LogEntryKind::Reopened { alert: position.index };
-    reopened.timeline.push(LogEntry { at: draft.now, agent: by, what });
-    duplicates::replace(draft, reopened);
-    match reopening.cause {
-        // Whoever resolved the incident believes that it is over, so the next level's timer is not enough.
-        ReopenCause::NewTrigger if is_paging => {
-            draft.emit(Fact::PagesRecalled { number, reason: CancelReason::Resolved, at: draft.now });
-            escalation::enter_level(draft, number, 1, 0, EscalateReason::Reopened, by);
-        }
-        ReopenCause::StillFiring if !is_paging => {}
-        ReopenCause::NewTrigger | ReopenCause::StillFiring => replay::page_again(draft, position),
-    }
-}
-
-/// An incident that reopens as acknowledged pages nobody, so its assignees may still believe that it is over. Webhook
-/// subscribers would take it for triggered.
-fn announce_if_still_acknowledged(draft: &mut Draft, number: IncidentNumber) {
-    let Some(incident) = draft.incident(number).cloned() else { return };
-    if incident.status == Status::Acknowledged {
-        information::announce_reopening_to_assignees(draft, &incident);
-        publish::repeat_status(draft, number);
     }
 }
 
@@ -276,11 +244,11 @@ fn forget_earlier_actions(draft: &mut Draft, added: &[LogEntry]) {
     }
 }
 
-/// Resolves an incident of which each side has resolved some alerts.
+/// Resolves an incident that the merge has left without an open alert, as when each side has resolved some.
 fn resolve_if_no_alert_is_open(draft: &mut Draft, number: IncidentNumber) {
     let Some(incident) = draft.open_incident(number) else { return };
     let is_resolved = |alert: &Alert| alert.resolved_at.is_some();
-    if incident.alerts.len() > 1 && incident.alerts.iter().all(is_resolved) {
+    if !incident.alerts.is_empty() && incident.alerts.iter().all(is_resolved) {
         events::resolve(draft, number, Agent::Service(incident.service), ResolveReason::AlertsResolved);
     }
 }

@@ -2,7 +2,7 @@
 //! [`Change`]s. [`merge`] applies such a change to another state: a peer's during the outage, and the database's
 //! afterward. See `docs/design/buffer.md`.
 //!
-//! Suggested reading order: `local`, `change`, `merge`, `reconcile` with `timelines`, and `duplicates`.
+//! Suggested reading order: `local`, `change`, `merge`, `reconcile` with `timelines`, `reopening`, and `duplicates`.
 
 mod change;
 mod duplicates;
@@ -10,6 +10,7 @@ mod local;
 mod merge;
 pub(super) mod numbers;
 mod reconcile;
+mod reopening;
 mod timelines;
 
 pub use self::change::{Change, ChangeKey, IncidentCopy};

@@ -1,17 +1,21 @@
 //! Combines two versions of one incident.
 //!
 //! Usually one version continues the other, and replaces it. If both have changed, the timelines and alerts are
-//! combined, and the status and escalation come from one side: a resolve wins over a responder's other actions, and
-//! those win over timers. A resolve never applies to a trigger that came after it, or to an alert that it did not know.
+//! combined, and the status and escalation come from one side. In order of precedence, that is the side with a
+//! resolve, a raised urgency, the latest action by a responder, or the higher level. A resolve never applies to a
+//! trigger that came after it, or to an alert that it did not know.
 
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
 use super::duplicates::has_same_key;
+use super::reopening::{self, Reopening, was_still_firing};
 use super::timelines;
+use crate::access::actor::Agent;
 use crate::event::source_order::CLOCK_SKEW_MAX;
-use crate::incident::{Alert, Incident, LogEntry, LogEntryKind, NotifyOutcome, ResolveReason, Status};
+use crate::incident::{Alert, Incident, LogEntry, LogEntryKind, NotifyOutcome, Status};
 use crate::notification::progress::ReplacedPages;
+use crate::user::Urgency;
 
 pub(super) struct Reconciled {
     pub(super) incident: Incident,
@@ -22,25 +26,10 @@ pub(super) struct Reconciled {
     pub(super) alert_indexes: Vec<Option<u32>>,
     pub(super) replaced_pages: ReplacedPages,
     pub(super) reopening: Option<Reopening>,
+    /// Acknowledgments and snoozes from the losing side that have yet to be applied.
+    pub(super) responses: Vec<LogEntry>,
     /// Set if webhook subscribers were told a status that the merge has overruled.
     pub(super) overruled_event: Option<OverruledEvent>,
-}
-
-/// One side has resolved the incident, but the other side has an alert that keeps it open.
-pub(super) struct Reopening {
-    pub(super) alert: u32,
-    pub(super) cause: ReopenCause,
-    /// The status on the side that resolved the incident.
-    pub(super) overruled_status: Status,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum ReopenCause {
-    /// The alert triggered after the resolve, or the responder who resolved the incident never saw it.
-    NewTrigger,
-    /// The alert had joined the group before the other alerts were resolved. With the database, the incident would
-    /// never have closed.
-    StillFiring,
 }
 
 #[derive(Clone, Copy)]
@@ -58,6 +47,7 @@ pub(super) fn reconcile(ours: Option<&Incident>, theirs: &Incident) -> Reconcile
             alert_indexes: (0..).map(Some).take(theirs.alerts.len()).collect(),
             replaced_pages: ReplacedPages::All,
             reopening: None,
+            responses: Vec::new(),
             overruled_event: None,
         };
     };
@@ -69,11 +59,13 @@ pub(super) fn reconcile(ours: Option<&Incident>, theirs: &Incident) -> Reconcile
     let only_ours = timelines::difference(&ours.timeline, &theirs.timeline);
     let only_theirs = timelines::difference(&theirs.timeline, &ours.timeline);
 
-    let reopening = find_reopening(ours, &theirs, &alerts);
+    let reopening = reopening::find(ours, &theirs, &alerts);
     let takes_theirs = match (ours.is_open(), theirs.is_open()) {
         (true, false) => reopening.is_none() && !has_seen_resolve(ours, theirs.status_changed_at),
         (false, true) => reopening.is_some() || has_seen_resolve(&theirs, ours.status_changed_at),
         _ if only_ours.is_empty() => !only_theirs.is_empty() || theirs.updated_at > ours.updated_at,
+        (true, true) if became_urgent(&theirs, &only_theirs, ours) => true,
+        (true, true) if became_urgent(ours, &only_ours, &theirs) => false,
         (true, true) => {
             !only_theirs.is_empty() && progress(&theirs, &only_theirs) > progress(ours, &only_ours)
         }
@@ -111,60 +103,73 @@ pub(super) fn reconcile(ours: Option<&Incident>, theirs: &Incident) -> Reconcile
         (true, true) => ReplacedPages::All,
     };
     let statuses_differ = winner.status.as_str() != loser.status.as_str();
-    let overruled_event = timelines::last_event(only_loser).filter(|_| statuses_differ).map(|at| {
-        if Some(at.plus(CLOCK_SKEW_MAX)) > timelines::last_event(only_winner) {
+    let overruled_event = timelines::last_status_event(only_loser).filter(|_| statuses_differ).map(|at| {
+        if Some(at.plus(CLOCK_SKEW_MAX)) > timelines::last_status_event(only_winner) {
             OverruledEvent::Latest
         } else {
             OverruledEvent::Earlier
         }
     });
-    Reconciled { incident, added: only_theirs, alert_indexes, replaced_pages, reopening, overruled_event }
-}
-
-/// `alerts` are the combined alerts of both sides.
-fn find_reopening(ours: &Incident, theirs: &Incident, alerts: &[Alert]) -> Option<Reopening> {
-    let (open, closed) = if ours.is_open() { (ours, theirs) } else { (theirs, ours) };
-    if !open.is_open() || closed.is_open() || has_seen_resolve(open, closed.status_changed_at) {
-        return None;
+    let responses = reopening::responses_to_restore(winner, loser, reopening.as_ref());
+    Reconciled {
+        incident,
+        added: only_theirs,
+        alert_indexes,
+        replaced_pages,
+        reopening,
+        responses,
+        overruled_event,
     }
-    let open_alerts = || (0..).zip(alerts).filter(|(_, alert)| alert.is_open());
-    let (alert, cause) = match open_alerts().find(|(_, alert)| was_still_firing(alert, closed)) {
-        Some((index, _)) => (index, ReopenCause::StillFiring),
-        None if ours.is_open() => (open_alerts().next()?.0, ReopenCause::NewTrigger),
-        // Their new triggers are left to the replay.
-        None => return None,
-    };
-    Some(Reopening { alert, cause, overruled_status: closed.status.clone() })
 }
 
-/// Whether the incident closed for lack of open alerts only because its side did not know this one.
-fn was_still_firing(alert: &Alert, closed: &Incident) -> bool {
-    let is_same_alert = |known: &Alert| {
-        has_same_key(known, alert)
-            && known.resolved_at.is_none_or(|at| at.plus(CLOCK_SKEW_MAX) >= alert.created_at)
+/// Whether the incident is urgent because of one of `entries`, which `other` does not have. Whoever responded to
+/// `other` saw a lesser problem.
+pub(super) fn became_urgent(incident: &Incident, entries: &[LogEntry], other: &Incident) -> bool {
+    let is_cause = |entry: &LogEntry| match entry.what {
+        // Both sides follow the service's support hours on their own.
+        LogEntryKind::UrgencyChanged { urgency: Urgency::High } => {
+            !matches!(entry.agent, Agent::Service(_)) && !timelines::is_superseded(entry, &other.timeline)
+        }
+        LogEntryKind::Released { .. } => other.hold.is_some(),
+        _ => false,
     };
-    matches!(closed.status, Status::Resolved { reason: ResolveReason::AlertsResolved, .. })
-        && alert.is_open()
-        && alert.created_at.plus(CLOCK_SKEW_MAX) < closed.status_changed_at
-        && !closed.alerts.iter().any(is_same_alert)
+    is_urgent(incident) && !is_urgent(other) && entries.iter().any(is_cause)
+}
+
+pub(super) fn is_urgent(incident: &Incident) -> bool {
+    incident.urgency == Urgency::High && incident.hold.is_none()
 }
 
 /// An acknowledgment does not cancel a snooze, so whoever snoozed `other` still expects to be paged again.
 pub(super) fn keep_snooze(incident: &mut Incident, other: &Incident) {
     let Some(until) = other.unacknowledge_at.filter(|_| other.snoozed) else { return };
-    let pages_sooner = incident.unacknowledge_at.is_some_and(|at| at <= until);
-    if incident.status == Status::Acknowledged && !incident.snoozed && !pages_sooner {
+    if accepts_snooze(incident, until) {
         incident.unacknowledge_at = Some(until);
         incident.snoozed = true;
         incident.remind_at = None;
     }
 }
 
+/// Whether the incident was acknowledged before a snooze ends, and would stay quiet beyond that time.
+pub(super) fn accepts_snooze(incident: &Incident, until: Timestamp) -> bool {
+    incident.status == Status::Acknowledged
+        && !incident.snoozed
+        && incident.acknowledgements.iter().all(|acknowledgment| acknowledgment.at < until)
+        && incident.unacknowledge_at.is_none_or(|at| at > until)
+}
+
 /// Ranks how far the response has come. `entries` are those that the other side does not have.
 pub(super) fn response_rank(incident: &Incident, entries: &[LogEntry]) -> impl Ord + use<> {
     let escalation = &incident.escalation;
+    // An acknowledgment that an earlier merge has overruled says nothing in favor of this side.
+    let is_overruled = |entry: &LogEntry| {
+        matches!(entry.what, LogEntryKind::Acknowledged | LogEntryKind::Snoozed { .. })
+            && incident.status == Status::Triggered
+            && entry.at > incident.status_changed_at
+    };
+    let effective: Vec<_> = entries.iter().filter(|entry| !is_overruled(entry)).cloned().collect();
     (
-        timelines::last_intervention(entries).filter(|_| !mutants::is(Mutant::MergeIgnoresActions)),
+        timelines::last_intervention(&effective).filter(|_| !mutants::is(Mutant::MergeIgnoresActions)),
         (escalation.round, escalation.level, escalation.reached),
     )
 }
@@ -191,7 +196,7 @@ fn progress(incident: &Incident, entries: &[LogEntry]) -> impl Ord + use<> {
 }
 
 /// Whether the incident's timeline has the resolve at this time. If the incident is open, it has been reopened.
-fn has_seen_resolve(incident: &Incident, at: Timestamp) -> bool {
+pub(super) fn has_seen_resolve(incident: &Incident, at: Timestamp) -> bool {
     incident.timeline.iter().any(|entry| {
         entry.at == at
             && matches!(entry.what, LogEntryKind::Resolved { .. } | LogEntryKind::AlertResolved { .. })
@@ -208,7 +213,7 @@ fn combine_alerts(ours: &Incident, theirs: &Incident) -> (Vec<Alert>, Vec<Option
     for (their_index, their_alert) in theirs.alerts.iter().enumerate() {
         let mut index = find_counterpart(&alerts, their_alert, their_index);
         match index {
-            Some(index) => update_alert(&mut alerts[index], their_alert, ours, theirs),
+            Some(index) => update_alert(&mut alerts[index], their_index, ours, theirs),
             None if accepts_alerts || !their_alert.is_open() => {
                 index = Some(alerts.len());
                 alerts.push(their_alert.clone());
@@ -234,15 +239,25 @@ fn find_counterpart(alerts: &[Alert], theirs: &Alert, likely_index: usize) -> Op
         .or_else(|| find(&|ours| outlasts_start(ours, theirs) && outlasts_start(theirs, ours)))
 }
 
-fn update_alert(alert: &mut Alert, their_alert: &Alert, ours: &Incident, theirs: &Incident) {
+fn update_alert(alert: &mut Alert, their_index: usize, ours: &Incident, theirs: &Incident) {
+    let their_alert = &theirs.alerts[their_index];
     let is_reopened =
         their_alert.is_open() && !ours.is_open() && has_seen_resolve(theirs, ours.status_changed_at);
     match (alert.resolved_at, their_alert.resolved_at) {
         _ if alert.moved.is_some() && !is_reopened => return,
+        (Some(at), None) if has_seen_resolve(theirs, at) && (ours.is_open() || is_reopened) => {
+            alert.resolved_at = None
+        }
         // Their later triggers are left to the replay, which opens a new incident for them.
-        (Some(at), None) if !has_seen_resolve(theirs, at) => return,
-        (Some(_), None) => alert.resolved_at = None,
-        (None, Some(at)) => {
+        (Some(at), None)
+            if their_alert.moved.is_some() || their_alert.latest_at.plus(CLOCK_SKEW_MAX) >= at =>
+        {
+            return;
+        }
+        (None, Some(first_at)) => {
+            // Their side may have merged a later resolve event that another server received.
+            let at = timelines::last_resolve_event(&theirs.timeline, their_index)
+                .map_or(first_at, |at| at.max(first_at));
             let has_fired_again = alert.latest_at > their_alert.latest_at
                 && alert.latest_at.plus(CLOCK_SKEW_MAX) >= at
                 && !mutants::is(Mutant::MergedResolveIgnoresTriggers);
@@ -253,14 +268,18 @@ fn update_alert(alert: &mut Alert, their_alert: &Alert, ours: &Incident, theirs:
         }
         // The incident that they moved the alert to does not know our latest trigger.
         (None, None) if their_alert.moved.is_some() && alert.latest_at > their_alert.latest_at => return,
-        (None, None) | (Some(_), Some(_)) => {}
+        (None, None) | (Some(_), _) => {}
     }
     alert.moved = their_alert.moved;
     alert.events = alert.events.max(their_alert.events);
-    if their_alert.latest_at > alert.latest_at {
+    let is_later = their_alert.latest_at > alert.latest_at;
+    // An alert keeps its highest severity, which sorts first.
+    if their_alert.severity() < alert.severity() || (is_later && their_alert.severity() == alert.severity()) {
+        alert.amended = their_alert.amended.clone().or(alert.amended.take());
+    }
+    if is_later {
         alert.latest = their_alert.latest;
         alert.latest_at = their_alert.latest_at;
-        alert.amended = their_alert.amended.clone().or(alert.amended.take());
     }
 }
 
@@ -269,6 +288,9 @@ fn copy_edit(incident: &mut Incident, from: &Incident, entry: &LogEntry) {
     match &entry.what {
         LogEntryKind::TitleChanged { .. } => incident.title.clone_from(&from.title),
         LogEntryKind::PriorityChanged { .. } => incident.priority = from.priority,
+        LogEntryKind::UrgencyChanged { .. } if entry.agent.user().is_some() => {
+            incident.urgency = from.urgency
+        }
         LogEntryKind::LeadChanged { .. } => incident.lead = from.lead,
         LogEntryKind::BridgeChanged { .. } => incident.conference_bridge.clone_from(&from.conference_bridge),
         LogEntryKind::MergedFrom { .. } => incident.merged.clone_from(&from.merged),

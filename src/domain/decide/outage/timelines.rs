@@ -107,6 +107,7 @@ pub(super) fn is_superseded(entry: &LogEntry, others: &[LogEntry]) -> bool {
         entry.what,
         Kind::TitleChanged { .. }
             | Kind::PriorityChanged { .. }
+            | Kind::UrgencyChanged { .. }
             | Kind::LeadChanged { .. }
             | Kind::BridgeChanged { .. }
     );
@@ -116,9 +117,38 @@ pub(super) fn is_superseded(entry: &LogEntry, others: &[LogEntry]) -> bool {
             .any(|other| discriminant(&other.what) == discriminant(&entry.what) && other.at > entry.at)
 }
 
-/// Returns the time of the last entry that webhook subscribers were told about.
-pub(super) fn last_event(entries: &[LogEntry]) -> Option<Timestamp> {
-    entries.iter().filter(|entry| EventType::of(&entry.what).is_some()).map(|entry| entry.at).max()
+/// Returns the time of the last webhook event that carried the incident's status.
+pub(super) fn last_status_event(entries: &[LogEntry]) -> Option<Timestamp> {
+    use EventType::{Annotated, ResponderAdded, ResponderReplied, StatusUpdatePublished};
+    let has_status = |entry: &&LogEntry| {
+        !matches!(
+            EventType::of(&entry.what),
+            None | Some(Annotated | ResponderAdded | ResponderReplied | StatusUpdatePublished)
+        )
+    };
+    entries.iter().filter(has_status).map(|entry| entry.at).max()
+}
+
+/// Returns when the alert's source last resolved it.
+pub(super) fn last_resolve_event(entries: &[LogEntry], index: usize) -> Option<Timestamp> {
+    let is_resolve = |entry: &&LogEntry| matches!((&entry.what, entry.agent), (Kind::AlertResolved { alert }, Agent::Integration(_)) if *alert as usize == index);
+    entries.iter().filter(is_resolve).map(|entry| entry.at).max()
+}
+
+/// Returns the acknowledgments and snoozes that are in effect after `entries`, or else the entry that ended them.
+pub(super) fn final_responses(entries: &[LogEntry]) -> Vec<LogEntry> {
+    let (mut in_effect, mut ended_by) = (Vec::new(), None);
+    for entry in entries {
+        match entry.what {
+            Kind::Acknowledged | Kind::Snoozed { .. } => in_effect.push(entry.clone()),
+            Kind::Unacknowledged { .. } | Kind::Undone { .. } => {
+                in_effect.clear();
+                ended_by = Some(entry.clone()).filter(is_intervention);
+            }
+            _ => {}
+        }
+    }
+    if in_effect.is_empty() { Vec::from_iter(ended_by) } else { in_effect }
 }
 
 pub(super) fn last_intervention(entries: &[LogEntry]) -> Option<Timestamp> {
@@ -135,11 +165,10 @@ fn is_intervention(entry: &LogEntry) -> bool {
     match entry.what {
         Kind::Acknowledged
         | Kind::Snoozed { .. }
-        | Kind::Reopened { .. }
         | Kind::Undone { .. }
         | Kind::PolicyChanged { .. }
         | Kind::Unacknowledged { reason: UnacknowledgeReason::FiredAgain, .. } => true,
-        Kind::UrgencyChanged { .. } => !matches!(entry.agent, Agent::Service(_)),
+        Kind::UrgencyChanged { .. } | Kind::Reopened { .. } => !matches!(entry.agent, Agent::Service(_)),
         Kind::Escalated { .. } | Kind::Assigned { .. } | Kind::Unacknowledged { .. } => {
             entry.agent.user().is_some()
         }

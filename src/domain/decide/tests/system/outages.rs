@@ -1,10 +1,11 @@
 //! Tests of what the database has after servers have worked without it.
 
+mod properties;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use proptest::prelude::*;
 use uuid::Uuid;
 
 use crate::command::stored_object::StoredObject;
@@ -13,15 +14,16 @@ use crate::decide::input::Input;
 use crate::decide::outage::{Change, ChangeKey, LocalState, check_operation, merge};
 use crate::decide::tests::notifications::webhook_events::subscription;
 use crate::decide::tests::world::World;
-use crate::event::{Event, EventAction};
+use crate::event::{Event, EventAction, Severity};
 use crate::evolve::{evolve, snapshot};
 use crate::fact::Fact;
 use crate::id::IncidentNumber;
 use crate::incident::event_type::{EventType, IncidentEvent};
-use crate::incident::{EscalateReason, Incident, LogEntryKind, ResolveReason, Status};
+use crate::incident::{Incident, LogEntryKind, ResolveReason, Status};
 use crate::notification::purpose::Purpose;
 use crate::notification::webhook::Scope;
-use crate::service::Grouping;
+use crate::service::{Grouping, UrgencyRule};
+use crate::user::Urgency;
 
 const LIVE_INTAKE: u128 = 1;
 
@@ -44,7 +46,7 @@ struct Outage {
 impl Outage {
     fn new() -> Self {
         let mut world = World::new();
-        for node in ["a", "b"] {
+        for node in ["a", "b", "c"] {
             world.accepts(None, Operation::ReserveNumbers { node: node.into() });
         }
         Self {
@@ -57,10 +59,23 @@ impl Outage {
         }
     }
 
-    fn group_alerts(&mut self) {
-        let change = ServiceChange { grouping: Some(Some(Grouping::Time(None))), ..ServiceChange::default() };
+    fn change_service(&mut self, change: ServiceChange) {
         self.world
             .accepts(None, Operation::UpdateService { id: self.world.service, change: Box::new(change) });
+    }
+
+    fn group_alerts(&mut self) {
+        self.change_service(ServiceChange {
+            grouping: Some(Some(Grouping::Time(None))),
+            ..ServiceChange::default()
+        });
+    }
+
+    fn follow_severity(&mut self) {
+        self.change_service(ServiceChange {
+            urgency_rule: Some(UrgencyRule::SeverityBased),
+            ..ServiceChange::default()
+        });
     }
 
     fn subscribe(&mut self, events: &[&str]) {
@@ -68,8 +83,8 @@ impl Outage {
         evolve(&mut self.world.state, &Fact::ObjectSaved(Box::new(StoredObject::Webhook(webhook))));
     }
 
-    /// Runs steps such as `a trigger`, ten seconds apart. `db` is a server that has the database. `cut` cuts off `a`
-    /// and `b`, which exchange changes only in a step such as `a tells b`.
+    /// Runs steps such as `a trigger`, ten seconds apart. `db` is a server that has the database. `cut` cuts off `a`,
+    /// `b` and `c`, which exchange changes only in a step such as `a tells b`.
     fn run(&mut self, script: &str) {
         for step in script.split("; ") {
             self.world.now = self.world.now.plus(Duration::from_secs(10));
@@ -86,7 +101,7 @@ impl Outage {
 
     fn cut_off(&mut self) {
         let known = LocalState { incidents: Arc::new(self.world.state.clone()), notify: Arc::default() };
-        for (node, random) in [("a", 1 << 20), ("b", 2 << 20)] {
+        for (node, random) in [("a", 1 << 20), ("b", 2 << 20), ("c", 3 << 20)] {
             let state = known.detach(node, self.world.now, random);
             self.servers.insert(node, Server { state, changes: BTreeMap::new(), events: Vec::new() });
         }
@@ -110,6 +125,12 @@ impl Outage {
                     unreachable!()
                 };
                 vec![Input::Event(Event { routing_key: "f".repeat(32).parse().unwrap(), ..event })]
+            }
+            ("warn", _) => {
+                let mut input = world.event(EventAction::Trigger, key, intake, Duration::ZERO);
+                let Input::Event(Event { digest: Some(digest), .. }) = &mut input else { unreachable!() };
+                digest.severity = Severity::Warning;
+                vec![input]
             }
             ("undo", _) => vec![world.command(Some("ann"), Operation::Undo)],
             ("timeout", _) => {
@@ -280,6 +301,20 @@ fn recovery_pages_only_for_what_nobody_has_seen() {
             "#1 level 1 x2, #101 in #1 x1",
             0,
         ),
+        ("db trigger; cut; a snooze; db timeout; db ack", "#1 acknowledged x1", 0),
+        ("db trigger; cut; b trigger; c resolve; c tells a", "#1 resolved x2", 0),
+        (
+            "db trigger; cut; c resolve; c tells db; a close; b trigger; c tells b; b tells a",
+            "#1 resolved x1, #2 level 1 x1",
+            1,
+        ),
+        ("db trigger; cut; a resolve; db trigger; a resolve; b trigger", "#1 resolved x2, #2 level 1 x1", 2),
+        (
+            "cut; a trigger; b trigger; b ack; a ack; b tells a; b trigger; a tells b",
+            "#101 acknowledged x2, #102 in #101 x1",
+            0,
+        ),
+        ("db trigger; cut; b resolve; a trigger; c resolve; c tells b", "#1 resolved x2", 0),
         ("cut; a typo; a typo; a close", "#101 resolved x0", 0),
         ("db trigger; cut; a ack; a tells b; b undo", "#1 level 1 x1", 0),
     ] {
@@ -294,6 +329,12 @@ fn group_continues_if_another_server_had_added_an_alert_before_it_closed() {
     for (script, incidents) in [
         ("db ack x; cut; b trigger y; a resolve x", "#1 acknowledged x1"),
         ("db snooze x; cut; b trigger y; a resolve x", "#1 snoozed x1"),
+        ("cut; b trigger y; a ack x; a resolve x", "#1 acknowledged x1"),
+        ("cut; b trigger y; a snooze x; b ack x; a resolve x", "#1 snoozed x1"),
+        ("cut; b trigger y; a ack x; a undo; a resolve x", "#1 level 1 x1"),
+        ("cut; b trigger y; a ack x; b escalate x; a resolve x", "#1 level 2 x1"),
+        ("cut; b trigger y; c trigger z; c ack x; a resolve x; a tells b; c tells b", "#1 acknowledged x1"),
+        ("cut; a ack x; db trigger y; c resolve x; c tells db; c tells a", "#1 acknowledged x1"),
         ("cut; b trigger y; b timeout; a resolve x", "#1 level 2 x1"),
         ("db ack x; cut; b trigger y; db resolve x", "#1 acknowledged x1"),
         ("db ack x; cut; b trigger y; a resolve x; b resolve y", "#1 resolved x1"),
@@ -307,6 +348,23 @@ fn group_continues_if_another_server_had_added_an_alert_before_it_closed() {
             outage.run(&format!("db trigger x; {script}; {ending}; a recover; b recover"));
             let result = (outage.incidents(), outage.pages_in_recovery);
             assert_eq!(result, (incidents.to_owned(), 0), "{script}; {ending}");
+        }
+    }
+}
+
+#[test]
+fn response_to_a_warning_does_not_silence_a_critical_alert() {
+    for script in ["b trigger; a ack", "b trigger; a snooze", "a ack; b trigger", "b trigger; a warn; a ack"]
+    {
+        for first in ["a", "b"] {
+            let mut outage = Outage::new();
+            outage.follow_severity();
+            outage.subscribe(&["acknowledged", "unacknowledged"]);
+            outage.run(&format!("db warn; cut; {script}; {first} recover; a recover; b recover"));
+            let incident = &outage.world.state.incidents[&IncidentNumber::new(1)];
+            let result = (&incident.status, incident.urgency, incident.alerts[0].severity());
+            assert_eq!(result, (&Status::Triggered, Urgency::High, Severity::Critical), "{script}; {first}");
+            assert_eq!(outage.events_in_recovery, [EventType::Unacknowledged], "{script}; {first}");
         }
     }
 }
@@ -409,7 +467,7 @@ fn webhook_event_finds_its_note_after_timelines_are_merged() {
 fn normal_numbering_skips_the_numbers_of_a_server_that_is_still_cut_off() {
     let mut outage = Outage::new();
     outage.run("cut; a trigger x; b trigger y; a recover; db trigger z; b recover");
-    assert_eq!(outage.incidents(), "#101 level 1 x1, #102 level 1 x1, #103 level 1 x1");
+    assert_eq!(outage.incidents(), "#101 level 1 x1, #102 level 1 x1, #104 level 1 x1");
     assert_eq!(outage.world.state.incidents_opened(), 3);
 }
 
@@ -418,51 +476,4 @@ fn configuration_cannot_change_without_the_database() {
     let world = World::new();
     let rejection = check_operation(&world.state, None, &Operation::DeleteService { id: world.service });
     assert!(rejection.unwrap_err().contains("the database is unavailable"));
-}
-
-proptest! {
-    #[test]
-    fn recovery_is_quiet_if_nothing_triggers_after_a_resolve(
-        before in prop::collection::vec("(a|b|db) (trigger|trigger|ack|snooze) [xyz]|a tells b|b tells a", 1..8),
-        after in prop::collection::vec("(a|b|db) (resolve|resolve|ack) [xyz]|a tells b|b tells a", 0..8),
-        first in "[ab]",
-        is_grouped: bool,
-    ) {
-        let mut outage = Outage::new();
-        if is_grouped {
-            outage.group_alerts();
-        }
-        let steps = [before, after].concat().join("; ");
-        outage.run(&format!("db trigger x; cut; {steps}; {first} recover; a recover; b recover"));
-        prop_assert_eq!(outage.pages_in_recovery, 0, "{}", outage.incidents());
-        let mut entries = outage.world.state.incidents.values().flat_map(|incident| &incident.timeline);
-        let has_started_over = entries.any(|entry| {
-            matches!(entry.what, LogEntryKind::Unacknowledged { .. } | LogEntryKind::Escalated { reason: EscalateReason::Reopened, .. })
-        });
-        prop_assert!(!has_started_over, "{}", outage.incidents());
-    }
-
-    #[test]
-    fn no_note_or_later_trigger_is_lost(
-        steps in prop::collection::vec("(a|b|db) (trigger|trigger|resolve|ack|close|note|timeout) [xy]|(a|b|db) (trigger|trigger|resolve|close|ack|snooze) x|(a tells b|b tells a|[ab] tells db)", 1..14),
-        first in "[ab]",
-        is_grouped: bool,
-    ) {
-        let mut outage = Outage::new();
-        if is_grouped {
-            outage.group_alerts();
-        }
-        outage.run(&format!("db trigger x; cut; {}; {first} recover; a recover; b recover", steps.join("; ")));
-        let incidents = || outage.world.state.incidents.values();
-        let is_note = |entry: &&crate::incident::LogEntry| matches!(entry.what, LogEntryKind::Annotated { .. });
-        prop_assert_eq!(incidents().flat_map(|incident| &incident.timeline).filter(is_note).count(), outage.notes);
-        for key in ["x", "y"] {
-            let alerts = incidents().flat_map(|incident| &incident.alerts);
-            let open = alerts.filter(|alert| alert.is_open() && alert.dedup_key.as_str() == key).count();
-            let last = |action: &str| steps.iter().rposition(|step| step.contains(action));
-            let must_be_open = last(&format!("trigger {key}")) > last(&format!("resolve {key}")).max(last("close"));
-            let may_be_open = last(&format!("trigger {key}")) >= last(&format!("resolve {key}"));
-            prop_assert!((usize::from(must_be_open)..=usize::from(may_be_open)).contains(&open), "{key} has {open} open alerts");
-        }
-    }
 }
