@@ -3,10 +3,11 @@
 //! The changes do not go through an intake, because the stage would fire the old state's timers before it had read
 //! them all. Merging is idempotent, so after any failure it simply starts over.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::try_join_all;
 use pd_base::backoff::Backoff;
 use pd_base::clock::within;
 use pd_base::mutants::{self, Mutant};
@@ -26,6 +27,8 @@ const ENTRY_BYTES: usize = 128 << 10;
 /// A single change that would make an entry larger than this is continued in the next entry.
 const ENTRY_BYTES_MAX: usize = 900 << 10;
 const CHANGES_PER_STEP: usize = 256;
+/// How many of an incident's alerts are looked up in the archive, and how many incidents are read for each.
+const ARCHIVE_LOOKUPS_MAX: usize = 8;
 const CONFLICT_BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(100));
 const STEP_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long sending waits for the notify stage, which may first have to take over from a stopped server.
@@ -123,11 +126,17 @@ impl Recovery {
     async fn decide(&self, deps: &Deps, changes_max: usize) -> Result<(Vec<Fact>, usize), Error> {
         let mut state = State::clone(&self.replica.state);
         let (mut facts, mut bytes, mut merged) = (Vec::new(), 0, 0);
+        let deadline = deps.env.clock.monotonic() + STEP_TIMEOUT / 4;
         for change in self.queue.iter().take(changes_max) {
-            let archived = find_archived(deps, &state, change).await?;
-            let decide = std::panic::AssertUnwindSafe(|| {
-                merge(&state, change, archived.as_ref(), deps.env.clock.now())
-            });
+            let mut archived = Vec::new();
+            if let Some(incident) =
+                change.incident().filter(|incident| may_be_archived(deps, &state, incident))
+            {
+                archived.extend(find_archived(deps, &state, incident).await?);
+                archived.extend(find_archived_duplicates(deps, incident).await?);
+            }
+            let decide =
+                std::panic::AssertUnwindSafe(|| merge(&state, change, &archived, deps.env.clock.now()));
             let Ok(decision) = std::panic::catch_unwind(decide) else {
                 tracing::error!(change = ?change.key(), "cannot merge a change from the outage; skipping it");
                 merged += 1;
@@ -142,7 +151,8 @@ impl Recovery {
             }
             state = decision.state;
             merged += 1;
-            if bytes > ENTRY_BYTES {
+            // Many archive lookups must not make every attempt time out.
+            if bytes > ENTRY_BYTES || deps.env.clock.monotonic() > deadline {
                 break;
             }
         }
@@ -165,16 +175,29 @@ impl Recovery {
     }
 }
 
-/// Looks up an incident that was resolved and archived while this server was cut off.
-async fn find_archived(deps: &Deps, state: &State, change: &Change) -> Result<Option<Incident>, Error> {
-    let may_be_archived = |incident: &&Arc<Incident>| {
-        incident.number.get() <= state.incidents_total
-            && !state.incidents.contains_key(&incident.number)
-            && deps.env.clock.now().since(incident.created_at) > deps.archive_after / 2
-    };
-    let Some(incident) = change.incident().filter(may_be_archived) else { return Ok(None) };
+/// Whether the incident, or a duplicate of it, may have been resolved and archived while this server was cut off.
+fn may_be_archived(deps: &Deps, state: &State, incident: &Incident) -> bool {
+    !state.incidents.contains_key(&incident.number)
+        && deps.env.clock.now().since(incident.created_at) > deps.archive_after / 2
+}
+
+async fn find_archived(deps: &Deps, state: &State, incident: &Incident) -> Result<Option<Incident>, Error> {
+    if incident.number.get() > state.incidents_total {
+        return Ok(None);
+    }
     let Some(closed) = deps.archive.get_latest(incident.number).await? else { return Ok(None) };
     // If the merge changes the incident, it is archived again, and its events may have left the journals by now.
     deps.archive.put_events(closed.events).await?;
     Ok(Some(closed.incident))
+}
+
+/// Returns the latest archived incidents that share an alert that is still open in this one.
+async fn find_archived_duplicates(deps: &Deps, incident: &Incident) -> Result<Vec<Incident>, Error> {
+    let mut numbers = BTreeSet::new();
+    for alert in incident.alerts.iter().filter(|alert| alert.is_open()).take(ARCHIVE_LOOKUPS_MAX) {
+        numbers.extend(deps.archive.by_key(&alert.dedup_key, ARCHIVE_LOOKUPS_MAX).await?);
+    }
+    numbers.remove(&incident.number);
+    let found = try_join_all(numbers.into_iter().map(|number| deps.archive.get(number))).await?;
+    Ok(found.into_iter().flatten().map(|closed| closed.incident).collect())
 }

@@ -32,10 +32,11 @@ pub(super) fn settle(
     theirs: &Incident,
     added: &[LogEntry],
     others: &BTreeSet<IncidentNumber>,
+    archived: &[Incident],
 ) {
     let all = || others.iter().copied().chain([theirs.number]);
     for number in all() {
-        resolve_finished_alerts(draft, number, theirs);
+        resolve_finished_alerts(draft, number, theirs, archived);
     }
     for other in others {
         combine(draft, theirs.number, *other);
@@ -101,11 +102,16 @@ fn is_indexed(state: &State, incident: &Incident) -> bool {
         && incident.alerts.iter().filter(|alert| alert.is_open()).all(has_alert)
 }
 
-fn resolve_finished_alerts(draft: &mut Draft, number: IncidentNumber, theirs: &Incident) {
+fn resolve_finished_alerts(
+    draft: &mut Draft,
+    number: IncidentNumber,
+    theirs: &Incident,
+    archived: &[Incident],
+) {
     let Some(incident) = draft.open_incident(number).cloned() else { return };
     for (index, alert) in (0..).zip(&incident.alerts).filter(|(_, alert)| alert.is_open()) {
         let other = Some(theirs).filter(|theirs| theirs.number != number);
-        let Some((by, at)) = resolved_elsewhere(&draft.state, alert, other) else { continue };
+        let Some((by, at)) = resolved_elsewhere(&draft.state, archived, alert, other) else { continue };
         // Keep the original time. The current time would make the resolve apply to later triggers, too.
         draft.emit(Fact::AlertResolved { number, alert: index, by, at, event: None });
         if draft.open_incident(number).is_some_and(|incident| !incident.alerts.iter().any(Alert::is_open)) {
@@ -117,30 +123,39 @@ fn resolve_finished_alerts(draft: &mut Draft, number: IncidentNumber, theirs: &I
 }
 
 /// Returns who resolved the alert through another server and when, if that was after its latest trigger.
-fn resolved_elsewhere(state: &State, alert: &Alert, other: Option<&Incident>) -> Option<(Agent, Timestamp)> {
+fn resolved_elsewhere(
+    state: &State,
+    archived: &[Incident],
+    alert: &Alert,
+    other: Option<&Incident>,
+) -> Option<(Agent, Timestamp)> {
     let certainly_later = alert.latest_at.plus(CLOCK_SKEW_MAX);
     let event = state.recent_closes.get(&(alert.integration, alert.dedup_key.clone()));
     if let Some(event) = event.filter(|event| event.resolves && event.accepted_at > certainly_later) {
         return Some((Agent::Integration(alert.integration), event.accepted_at));
     }
+    let has_alert = |incident: &&Incident| {
+        !state.incidents.contains_key(&incident.number)
+            && incident.alerts.iter().any(|twin| has_same_key(twin, alert))
+    };
+    let recent = state.closed_incidents(alert.integration, &alert.dedup_key).map(|incident| &**incident);
+    let closed: Vec<_> = archived.iter().filter(has_alert).chain(recent).collect();
     let resolve_in = |incident: &Incident| {
         let twin = incident.alerts.iter().rfind(|twin| has_same_key(twin, alert) && twin.moved.is_none())?;
         let (by, at) = (incident.status_changed_by, twin.resolved_at?);
         let has_seen_trigger = twin.latest_at == alert.latest_at || twin.latest_at > certainly_later;
         let is_later_action =
-            by.user().is_some() && at > certainly_later && !is_successor(state, alert, twin);
+            by.user().is_some() && at > certainly_later && !is_successor(&closed, alert, twin);
         (!incident.is_open() && (has_seen_trigger || is_later_action)).then_some((by, at))
     };
-    let closed = state.closed_incidents(alert.integration, &alert.dedup_key).map(|incident| &**incident);
-    closed.chain(other).find_map(resolve_in)
+    closed.iter().copied().chain(other).find_map(resolve_in)
 }
 
 /// Whether some server resolved the alert between the starts of `earlier` and `alert`. The later one is then a new
 /// problem, which resolving the earlier one through another server must not close.
-fn is_successor(state: &State, alert: &Alert, earlier: &Alert) -> bool {
+fn is_successor(closed: &[&Incident], alert: &Alert, earlier: &Alert) -> bool {
     let between = earlier.created_at.minus(CLOCK_SKEW_MAX)..=alert.created_at.plus(CLOCK_SKEW_MAX);
-    let closed = state.closed_incidents(alert.integration, &alert.dedup_key);
-    closed.flat_map(|incident| &incident.timeline).any(|entry| {
+    closed.iter().flat_map(|incident| &incident.timeline).any(|entry| {
         let is_resolve = match entry.what {
             LogEntryKind::Resolved { reason } => !matches!(reason, ResolveReason::Merged { .. }),
             LogEntryKind::AlertResolved { .. } => true,

@@ -156,7 +156,7 @@ impl LocalState {
         // Webhook events are sent in order of ID, so later ones must sort after the peer's.
         let mut incidents = State::clone(&self.incidents);
         incidents.pages_total = incidents.pages_total.max(local_page_count(now, incidents.pages_total));
-        let decision = merge(&incidents, change, None, now);
+        let decision = merge(&incidents, change, &[], now);
         self.exchange_facts(decision, Vec::new(), now, INPUTS_ONLY).with_incidents_changed_since(self)
     }
 

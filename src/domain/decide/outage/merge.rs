@@ -30,9 +30,9 @@ use crate::user::consent::ConsentChange;
 /// Maximum number of pages in one fact.
 const PAGES_PER_FACT: usize = 8;
 
-/// Decides a change without firing any timers. If the change is about an incident that has left the state,
-/// `archived` is that incident.
-pub fn merge(state: &State, change: &Change, archived: Option<&Incident>, now: Timestamp) -> Decision {
+/// Decides a change without firing any timers. `archived` has the related incidents that have left the state: the one
+/// with the change's number, and those that share its alerts.
+pub fn merge(state: &State, change: &Change, archived: &[Incident], now: Timestamp) -> Decision {
     let mut draft = Draft::new(state, now);
     match change {
         Change::Incident(copy) => merge_incident(&mut draft, copy, archived),
@@ -56,7 +56,7 @@ pub fn merge(state: &State, change: &Change, archived: Option<&Incident>, now: T
     draft.finish()
 }
 
-fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: Option<&Incident>) {
+fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: &[Incident]) {
     // If the service has been deleted, the replay quarantines the incident's triggers, which pages the last resort.
     if !draft.state.services.contains_key(&copy.incident.service) {
         return;
@@ -64,7 +64,7 @@ fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: Option<&Inci
     let number = number_for(draft, &copy.incident, archived);
     let mut theirs = Incident { number, ..Incident::clone(&copy.incident) };
     let live = draft.incident(number).cloned();
-    let ours = live.as_deref().or(archived.filter(|archived| archived.number == number));
+    let ours = live.as_deref().or(archived.iter().find(|archived| archived.number == number));
     if let Some(ours) = ours.filter(|ours| ours.is_open()) {
         if duplicates::is_opposite_merge(&draft.state, &theirs) {
             return duplicates::copy_responses(draft, ours, &theirs);
@@ -106,7 +106,7 @@ fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: Option<&Inci
         publish::repeat_status(draft, number);
     }
     resolve_if_no_alert_is_open(draft, number);
-    duplicates::settle(draft, &theirs, &result.added, &overlapping);
+    duplicates::settle(draft, &theirs, &result.added, &overlapping, archived);
     page::decide(draft);
     information::decide(draft, &announced);
     publish::decide(draft, &announced);
@@ -137,10 +137,11 @@ fn drop_taken_group_keys(state: &State, incident: &mut Incident) {
 
 /// Returns the incident's own number, unless another incident has it. That takes a restore from a backup, or two
 /// servers that share a reservation.
-fn number_for(draft: &Draft, theirs: &Incident, archived: Option<&Incident>) -> IncidentNumber {
+fn number_for(draft: &Draft, theirs: &Incident, archived: &[Incident]) -> IncidentNumber {
     let is_same = |ours: &Incident| {
         (ours.created_at, ours.service, ours.key()) == (theirs.created_at, theirs.service, theirs.key())
     };
+    let archived = archived.iter().find(|archived| archived.number == theirs.number);
     let holder = draft.incident(theirs.number).map(Arc::as_ref).or(archived);
     if holder.is_none_or(|ours| (ours.created_at, ours.service) == (theirs.created_at, theirs.service)) {
         return theirs.number;

@@ -176,7 +176,7 @@ impl Outage {
         Change::sort(&mut changes);
         for change in &changes {
             let Some(server) = self.servers.get_mut(to) else {
-                self.world.state = merge(&self.world.state, change, None, self.world.now).state;
+                self.world.state = merge(&self.world.state, change, &[], self.world.now).state;
                 continue;
             };
             let step = server.state.merge(change, self.world.now);
@@ -192,13 +192,13 @@ impl Outage {
         Change::sort(&mut changes);
         let mut facts = Vec::new();
         for change in &changes {
-            let decision = merge(&world.state, change, None, world.now);
+            let decision = merge(&world.state, change, &[], world.now);
             facts.extend(decision.facts);
             world.state = decision.state;
         }
         for change in &changes {
             assert_eq!(
-                merge(&world.state, change, None, world.now).facts,
+                merge(&world.state, change, &[], world.now).facts,
                 [],
                 "a repeated merge should do nothing"
             );
@@ -422,6 +422,18 @@ fn trigger_is_not_lost_in_a_grouped_alert_that_another_server_has_moved() {
     outage.run("db trigger x; cut; a trigger y; b resolve x; b trigger x; a tells b; a trigger x; b ack x");
     outage.run("b tells a; a resolve x; db trigger x; a tells b; a recover; b recover");
     assert_eq!(outage.world.state.open_alerts.len(), 2, "{}", outage.incidents());
+}
+
+#[test]
+fn resolve_of_an_archived_duplicate_still_counts() {
+    let mut outage = Outage::new();
+    outage.run("cut; db trigger; a trigger; db close");
+    let state = &mut outage.world.state;
+    let archived = Incident::clone(&state.incidents[&IncidentNumber::new(1)]);
+    evolve(state, &Fact::IncidentArchived { number: archived.number, revision: archived.revision });
+    let change = outage.servers["a"].state.copy_of(IncidentNumber::new(101)).unwrap();
+    *state = merge(state, &change, &[archived], outage.world.now).state;
+    assert_eq!(outage.incidents(), "#101 resolved x1");
 }
 
 #[test]
