@@ -10,7 +10,7 @@ use pd_domain::id::IncidentNumber;
 use pd_domain::incident::{NotifyOutcome, PageId, Status};
 use pd_domain::notification::id::NotificationId;
 use pd_domain::notification::page::UserPaged;
-use pd_domain::notification::progress::PageTransfer;
+use pd_domain::notification::progress::{PageTransfer, Progress};
 use pd_domain::notify::Fact;
 use pd_domain::notify::state::State;
 use pd_domain::state::State as IncidentsState;
@@ -138,6 +138,10 @@ impl MessageChecks {
                 (sent && !was_accepted)
                     .then(|| format!("notification {id} is recorded as sent, but no provider accepted it"))
             }
+            Fact::PagesTransferred(transfer) => {
+                self.record_transferred_claims(transfer, seq);
+                None
+            }
             Fact::NotificationPostponed { ids, .. } => {
                 let wrong = ids.iter().find(|id| {
                     let deduplicates =
@@ -147,6 +151,18 @@ impl MessageChecks {
                 wrong.map(|id| format!("notification {id} is to be sent again, but was accepted"))
             }
             _ => None,
+        }
+    }
+
+    /// A message that was claimed again during a database outage may be sent just after it, under the new deadline.
+    fn record_transferred_claims(&mut self, transfer: &PageTransfer, seq: Seq) {
+        for open in &transfer.pages {
+            for (index, notification) in open.page.open.iter().zip(&open.notifications) {
+                let Progress::Claimed { process, deadline } = notification.progress else { continue };
+                if let Some(claim) = self.claims.get_mut(&(NotificationId::new(open.id, *index), process)) {
+                    *claim = Arc::new(Claim { ids: claim.ids.clone(), deadline, seq });
+                }
+            }
         }
     }
 
