@@ -100,9 +100,12 @@ fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: &[Incident])
             Arc::make_mut(incident).status = reopening.overruled_status.clone();
         }
         reopening::apply(draft, number, reopening);
-    } else if !result.responses.is_empty()
-        || result.overruled_event.is_some_and(|event| may_arrive_last(event, &copy.pages))
-    {
+    }
+    let is_newly_reopened = result.reopening.is_some()
+        || draft.incident(number).is_some_and(|merged| reopening::is_unannounced(merged, ours, &theirs));
+    let is_status_outdated = !result.responses.is_empty()
+        || result.overruled_event.is_some_and(|event| may_arrive_last(event, &copy.pages));
+    if is_status_outdated && !is_newly_reopened {
         publish::repeat_status(draft, number);
     }
     resolve_if_no_alert_is_open(draft, number);
@@ -110,7 +113,7 @@ fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: &[Incident])
     page::decide(draft);
     information::decide(draft, &announced);
     publish::decide(draft, &announced);
-    if result.reopening.is_some() {
+    if is_newly_reopened {
         reopening::announce_if_still_acknowledged(draft, number);
     }
 }

@@ -140,6 +140,19 @@ pub(super) fn restore_response(draft: &mut Draft, number: IncidentNumber, respon
     duplicates::replace(draft, restored);
 }
 
+/// Whether the merge has combined one side's reopening with the other side's earlier acknowledgment.
+pub(super) fn is_unannounced(merged: &Incident, ours: Option<&Incident>, theirs: &Incident) -> bool {
+    was_acknowledged_before_reopening(merged)
+        && !ours.into_iter().chain([theirs]).any(was_acknowledged_before_reopening)
+}
+
+fn was_acknowledged_before_reopening(incident: &Incident) -> bool {
+    let is_later_reopening = |entry: &LogEntry| {
+        matches!(entry.what, LogEntryKind::Reopened { .. }) && entry.at > incident.status_changed_at
+    };
+    incident.status == Status::Acknowledged && incident.timeline.iter().any(is_later_reopening)
+}
+
 /// An incident that reopens as acknowledged pages nobody, so its assignees may still believe that it is over. Webhook
 /// subscribers would take it for triggered.
 pub(super) fn announce_if_still_acknowledged(draft: &mut Draft, number: IncidentNumber) {

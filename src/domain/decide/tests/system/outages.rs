@@ -1,5 +1,6 @@
 //! Tests of what the database has after servers have worked without it.
 
+mod groups;
 mod properties;
 
 use std::collections::BTreeMap;
@@ -325,34 +326,6 @@ fn recovery_pages_only_for_what_nobody_has_seen() {
 }
 
 #[test]
-fn group_continues_if_another_server_had_added_an_alert_before_it_closed() {
-    for (script, incidents) in [
-        ("db ack x; cut; b trigger y; a resolve x", "#1 acknowledged x1"),
-        ("db snooze x; cut; b trigger y; a resolve x", "#1 snoozed x1"),
-        ("cut; b trigger y; a ack x; a resolve x", "#1 acknowledged x1"),
-        ("cut; b trigger y; a snooze x; b ack x; a resolve x", "#1 snoozed x1"),
-        ("cut; b trigger y; a ack x; a undo; a resolve x", "#1 level 1 x1"),
-        ("cut; b trigger y; a ack x; b escalate x; a resolve x", "#1 level 2 x1"),
-        ("cut; b trigger y; c trigger z; c ack x; a resolve x; a tells b; c tells b", "#1 acknowledged x1"),
-        ("cut; a ack x; db trigger y; c resolve x; c tells db; c tells a", "#1 acknowledged x1"),
-        ("cut; b trigger y; b timeout; a resolve x", "#1 level 2 x1"),
-        ("db ack x; cut; b trigger y; db resolve x", "#1 acknowledged x1"),
-        ("db ack x; cut; b trigger y; a resolve x; b resolve y", "#1 resolved x1"),
-        ("db ack x; cut; b trigger y; a resolve x; a resolve y", "#1 resolved x1"),
-        ("db ack x; cut; a trigger y; b trigger y; a resolve x; a resolve y", "#1 resolved x1"),
-        ("db ack x; cut; a trigger y; b trigger y; a tells b; b tells a; a close x", "#1 resolved x1"),
-    ] {
-        for ending in ["a recover", "b recover", "a tells b; b tells a", "b tells a; a tells b"] {
-            let mut outage = Outage::new();
-            outage.group_alerts();
-            outage.run(&format!("db trigger x; {script}; {ending}; a recover; b recover"));
-            let result = (outage.incidents(), outage.pages_in_recovery);
-            assert_eq!(result, (incidents.to_owned(), 0), "{script}; {ending}");
-        }
-    }
-}
-
-#[test]
 fn response_to_a_warning_does_not_silence_a_critical_alert() {
     for script in ["b trigger; a ack", "b trigger; a snooze", "a ack; b trigger", "b trigger; a warn; a ack"]
     {
@@ -370,41 +343,6 @@ fn response_to_a_warning_does_not_silence_a_critical_alert() {
 }
 
 #[test]
-fn alert_that_arrives_after_its_group_closed_pages() {
-    for first in ["a", "b"] {
-        let mut outage = Outage::new();
-        outage.group_alerts();
-        outage.run("db trigger x; db ack x; cut; a resolve x; b trigger y");
-        outage.run(&format!("{first} recover; a recover; b recover"));
-        assert_eq!(outage.pages_in_recovery, 1, "{first}: {}", outage.incidents());
-    }
-}
-
-#[test]
-fn assignee_and_subscribers_learn_that_a_group_is_acknowledged_again() {
-    let mut outage = Outage::new();
-    outage.group_alerts();
-    outage.subscribe(&["acknowledged", "reopened", "resolved"]);
-    outage.run("db trigger x; db ack x; cut; b trigger y; a resolve x; a recover; b recover");
-    assert_eq!(outage.events_in_recovery, [EventType::Reopened, EventType::Acknowledged]);
-    assert_eq!(outage.notices_in_recovery, 1);
-}
-
-#[test]
-fn group_that_both_sides_reopen_has_one_notice() {
-    let mut outage = Outage::new();
-    outage.group_alerts();
-    outage.run("db trigger x; db ack x; cut; b trigger y; a resolve x");
-    let closed = outage.servers["a"].state.copy_of(IncidentNumber::new(1)).unwrap();
-    outage.run("b tells a");
-    let now = outage.world.now.plus(Duration::from_secs(1));
-    let reopened_by_b = outage.servers["b"].state.merge(&closed, now).changes.pop().unwrap();
-    let merged = outage.servers["a"].state.merge(&reopened_by_b, now).state;
-    let notices = merged.notify.pages.values().filter(|page| matches!(page.purpose, Purpose::Notice(_)));
-    assert_eq!(notices.count(), 1);
-}
-
-#[test]
 fn trigger_is_not_lost_in_a_duplicate_that_the_database_has_resolved() {
     for exchange in ["a tells b", "b tells db; a tells b"] {
         let mut outage = Outage::new();
@@ -413,15 +351,6 @@ fn trigger_is_not_lost_in_a_duplicate_that_the_database_has_resolved() {
         ));
         assert_eq!(outage.world.state.open_alerts.len(), 1, "{exchange}: {}", outage.incidents());
     }
-}
-
-#[test]
-fn trigger_is_not_lost_in_a_grouped_alert_that_another_server_has_moved() {
-    let mut outage = Outage::new();
-    outage.group_alerts();
-    outage.run("db trigger x; cut; a trigger y; b resolve x; b trigger x; a tells b; a trigger x; b ack x");
-    outage.run("b tells a; a resolve x; db trigger x; a tells b; a recover; b recover");
-    assert_eq!(outage.world.state.open_alerts.len(), 2, "{}", outage.incidents());
 }
 
 #[test]
