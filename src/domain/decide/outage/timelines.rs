@@ -168,7 +168,7 @@ fn is_intervention(entry: &LogEntry) -> bool {
         | Kind::Undone { .. }
         | Kind::PolicyChanged { .. }
         | Kind::Unacknowledged { reason: UnacknowledgeReason::FiredAgain, .. } => true,
-        Kind::UrgencyChanged { .. } | Kind::Reopened { .. } => !matches!(entry.agent, Agent::Service(_)),
+        Kind::Reopened { .. } => !matches!(entry.agent, Agent::Service(_)),
         Kind::Escalated { .. } | Kind::Assigned { .. } | Kind::Unacknowledged { .. } => {
             entry.agent.user().is_some()
         }

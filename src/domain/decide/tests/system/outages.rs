@@ -154,6 +154,10 @@ impl Outage {
                 };
                 vec![world.command(Some("ann"), snooze)]
             }
+            ("lower", Some(number)) => {
+                let change = IncidentChange { urgency: Some(Urgency::Low), ..IncidentChange::of(number) };
+                vec![world.command(Some("ann"), Operation::UpdateIncidents(vec![change]))]
+            }
             ("escalate", Some(number)) => {
                 let change = IncidentChange { escalation_level: Some(2), ..IncidentChange::of(number) };
                 vec![world.command(Some("ann"), Operation::UpdateIncidents(vec![change]))]
@@ -363,6 +367,26 @@ fn resolve_of_an_archived_duplicate_still_counts() {
     let change = outage.servers["a"].state.copy_of(IncidentNumber::new(101)).unwrap();
     *state = merge(state, &change, &[archived], outage.world.now).state;
     assert_eq!(outage.incidents(), "#101 resolved x1");
+}
+
+#[test]
+fn acknowledgment_of_a_critical_alert_survives_an_urgency_change_on_another_server() {
+    for (script, urgency) in [
+        ("db warn; cut; a trigger; a ack; b trigger", Urgency::High),
+        ("db trigger; cut; a ack; b lower", Urgency::Low),
+    ] {
+        for first in ["a", "b"] {
+            let mut outage = Outage::new();
+            outage.follow_severity();
+            outage.run(&format!("{script}; {first} recover; a recover; b recover"));
+            let incident = &outage.world.state.incidents[&IncidentNumber::new(1)];
+            assert_eq!(
+                (&incident.status, incident.urgency),
+                (&Status::Acknowledged, urgency),
+                "{script}; {first}"
+            );
+        }
+    }
 }
 
 #[test]
