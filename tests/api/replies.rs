@@ -182,6 +182,15 @@ async fn repeated_reply_shows_current_incident_status() {
 }
 
 #[tokio::test]
+async fn link_to_an_isolated_servers_incident_does_not_call_it_resolved() {
+    let fixture = installation();
+    fixture.submit(Operation::ReserveNumbers { node: "isolated".into() });
+    let page = open(&fixture, &token(&fixture, "eve", &[101])).await.text;
+    assert_has(&page, &["This incident may still be paging"]);
+    assert!(!page.contains("is resolved"), "{page}");
+}
+
+#[tokio::test]
 async fn late_replies_do_not_override_other_responders() {
     let fixture = installation();
     create_user(&fixture, "bob", "observer").await;

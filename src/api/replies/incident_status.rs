@@ -117,6 +117,14 @@ impl Reader {
     }
 }
 
+const UNKNOWN: &str =
+    "is not known to this server during the database outage, and may still be paging; try again";
+
+/// Returns the page heading for an error from [`load`].
+pub(super) fn error_heading(error: &str) -> &'static str {
+    if error == UNKNOWN { "This incident may still be paging" } else { "This incident is resolved" }
+}
+
 /// Loads an incident from the state or from the archive.
 ///
 /// # Errors
@@ -130,8 +138,6 @@ pub(super) async fn load(
     if let Some(incident) = state.incidents.get(&number) {
         return Ok(LoadedIncident::Live(Arc::clone(incident)));
     }
-    const UNKNOWN: &str =
-        "is not known to this server during the database outage, and may still be paging; try again";
     if !deps.has_archive() {
         return Err(UNKNOWN);
     }
