@@ -65,7 +65,7 @@ const FOUND_BY: &[(Mutant, u64, Mode)] = &[
     (Mutant::TimeOffIgnored, 1, Mode::Sources),
     (Mutant::RestartExtendsHeartbeats, 1, Mode::Sources),
     (Mutant::BufferAnswersEarly, 1, Mode::Outage),
-    (Mutant::ReplayAssumedStored, 9, Mode::Outage),
+    (Mutant::ReplayAssumedStored, 7, Mode::Outage),
     (Mutant::UnconfirmedAppendReplayed, 1, Mode::Outage),
     (Mutant::ReplayRestamps, 1, Mode::Outage),
     (Mutant::BufferWithoutShares, 7, Mode::Outage),

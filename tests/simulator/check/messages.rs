@@ -131,9 +131,9 @@ impl MessageChecks {
                     return Some(format!("notification {id} ends, but was not open"));
                 }
                 let sent = matches!(outcome, NotifyOutcome::Sent { .. });
-                let was_accepted = self.accepted_in_outage.contains(&state.original_id(*id))
-                    || self.accepted.contains_key(id)
-                    || self.accepted_in_outage.contains(id)
+                let was_accepted = [*id, state.original_id(*id)]
+                    .iter()
+                    .any(|id| self.accepted.contains_key(id) || self.accepted_in_outage.contains(id))
                     || self.bundled_in_outage.contains(&(*number, *channel));
                 (sent && !was_accepted)
                     .then(|| format!("notification {id} is recorded as sent, but no provider accepted it"))
