@@ -6,7 +6,7 @@ mod responders;
 mod several_servers;
 mod webhooks;
 
-use pd_kit::database_outage::wait_for_recovery;
+use pd_kit::database_outage::{buffer_status, wait_for_recovery};
 use pd_kit::mocks::proxy::Front;
 use pd_kit::mocks::smtp;
 use pd_kit::office::assert_contains_all;
@@ -218,6 +218,10 @@ fn acknowledged_alert_pages_again_if_retriggered_on_peer_during_outage() {
     // later.
     setup.rig.kill9();
     assert_eq!(second.trigger("db1").header("pd-buffered"), "true");
+    // The status is sampled, and a sample from before the outage would pass for a recovery.
+    second.wait_until("the status shows the outage", TIMEOUT, || {
+        buffer_status(&second).is_some_and(|buffer| buffer.events > 0)
+    });
     database.up();
     wait_for_recovery(&second);
     assert_eq!(triggered(&second), "");
