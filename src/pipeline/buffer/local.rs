@@ -10,7 +10,7 @@ use pd_wire::buffer::Mode;
 use tokio::sync::oneshot;
 
 use super::Buffer;
-use crate::peers::{Request, Response};
+use crate::peers::Request;
 
 const REFRESH_TIMEOUT: Duration = Duration::from_millis(1500);
 /// How long the paging server may take to decide a command. After that, this server decides it.
@@ -76,11 +76,8 @@ impl Buffer {
             }
         }
         let mut result = None;
-        if let Some(leader) = peers.leader().filter(|_| self.mode() != Mode::Paging)
-            && let Ok(Response::Command(decided)) =
-                peers.call(&leader.node, Request::Command(Box::new(command.clone())), FORWARD_TIMEOUT).await
-        {
-            result = decided;
+        if let Some(leader) = peers.leader().filter(|_| self.mode() != Mode::Paging) {
+            result = peers.forward(&leader.node, command, FORWARD_TIMEOUT).await;
         }
         if result.is_none() {
             result = self.execute_here(command.clone()).await;

@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use pd_base::clock::within;
+use pd_domain::command::{Command, CommandResult};
+use pd_domain::decide::outage::refers_to_unknown;
 use pd_store::journal::{Error, FailureKind, JournalName};
 
 use super::Outage;
@@ -27,10 +29,24 @@ impl Outage {
                 Response::Status(self.status())
             }
             Request::Sync(request) => Response::Sync(Box::new(self.sync(request).await)),
-            Request::Command(command) => Response::Command(buffer.execute_here(*command).await),
+            Request::Command { node, command } => Response::Command(self.execute(&node, *command).await),
             Request::Entry { log, seq } => Response::Entry(buffer.own_entry(log, seq).await),
             Request::Store(journal, call) => Response::Store(self.relay(&journal, call).await),
         }
+    }
+
+    async fn execute(&self, caller: &String, command: Command) -> Option<CommandResult> {
+        let buffer = &self.deps.buffer;
+        // The caller may be the first to notice that a partition has ended.
+        if !buffer.peers().reachable().contains(caller) {
+            buffer.peers().survey().await;
+            buffer.refresh().await;
+        }
+        // The caller may know the incident. A rejection here would be final, even for the client's retries.
+        if refers_to_unknown(&buffer.local()?.state, &command) {
+            return None;
+        }
+        buffer.execute_here(command).await
     }
 
     async fn relay(&self, journal: &JournalName, call: StoreCall) -> Result<StoreResult, Error> {

@@ -11,6 +11,7 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, join_all};
 use pd_base::clock::{SharedClock, within};
 use pd_base::mutex::Mutex;
+use pd_domain::command::{Command, CommandResult};
 
 pub use self::protocol::{BufferedEntry, Cursors, PeerStatus, Request, Response, SyncRequest, SyncResponse};
 pub use self::relay::{StoreCall, StoreResult};
@@ -127,6 +128,20 @@ impl Peers {
     pub(crate) async fn survey(&self) {
         let hello = || Request::Hello { node: self.0.node.clone(), url: self.0.url.clone() };
         join_all(self.urls().keys().map(|node| self.call(node, hello(), STATUS_TIMEOUT))).await;
+    }
+
+    /// Asks a peer to decide a command. Returns `None` if it declines or does not respond.
+    pub(crate) async fn forward(
+        &self,
+        peer: &str,
+        command: &Command,
+        timeout: Duration,
+    ) -> Option<CommandResult> {
+        let request = Request::Command { node: self.0.node.clone(), command: Box::new(command.clone()) };
+        match self.call(peer, request, timeout).await {
+            Ok(Response::Command(result)) => result,
+            _ => None,
+        }
     }
 
     /// Sends a request to every reachable peer, and returns the responses that arrive in time.

@@ -25,8 +25,11 @@ pub enum Request {
     Sync(SyncRequest),
     /// Asks the peer to fetch the latest changes before it responds.
     Refresh,
-    /// Asks the peer to decide a command on its local state.
-    Command(Box<Command>),
+    /// Asks the peer to decide a command on its local state. `node` is the caller.
+    Command {
+        node: String,
+        command: Box<Command>,
+    },
     /// Asks for an entry of the peer's buffer, to show an event's details.
     Entry {
         log: Uuid,

@@ -48,6 +48,15 @@ impl Setup {
         self.rig.configure(&format!("node = 'one'\n{store}{email}\n{buffer}"));
     }
 
+    /// Starts a second server, named `two`.
+    fn add_server(&self, buffer: &str) -> Rig {
+        let (store, email) = (configuration(&self.url), self.relay.config());
+        let mut second = Rig::prepare(&format!("node = 'two'\n{store}{email}\n{buffer}"));
+        join(&mut second, &self.rig);
+        second.keep_address();
+        second
+    }
+
     /// Runs a shell script and returns its combined stdout and stderr, regardless of the exit code.
     fn try_run(&self, script: &str) -> String {
         String::from_utf8_lossy(&self.rig.shell(&format!("exec 2>&1; {script}")).stdout).into_owned()
@@ -202,12 +211,7 @@ fn acknowledged_alert_pages_again_if_retriggered_on_peer_during_outage() {
     let unreachable = Front::start();
     let mut setup =
         Setup::new(database.new_url(), &format!("{BUFFER}peer_url = 'http://{}'", unreachable.address()));
-    let mut second = Rig::prepare(&format!(
-        "node = 'two'\n{}{}\n{BUFFER}",
-        configuration(&setup.url),
-        setup.relay.config()
-    ));
-    join(&mut second, &setup.rig);
+    let second = setup.add_server(BUFFER);
     open_incident(&setup.rig, "db1");
     setup.run("pd ack 1");
     second.wait_until("the server is ready", TIMEOUT, || second.get("/health").status == 200);

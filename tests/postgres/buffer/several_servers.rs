@@ -1,15 +1,15 @@
 //! Servers that cooperate while some or all of them cannot reach the database.
 
-use pd_kit::database_outage::{Servers, Timing, Variant, on_postgres, wait_for_recovery};
+use pd_kit::database_outage::{Servers, Timing, Variant, buffer_status, on_postgres, wait_for_recovery};
 use pd_kit::mocks::proxy::Front;
 use pd_kit::mocks::twilio;
 use pd_kit::office::assert_contains_all;
-use pd_kit::postgres::shared;
+use pd_kit::postgres::{Server, shared};
 use pd_kit::rig::Rig;
 use pd_kit::rig::http::Connection;
 use pd_kit::rig::paging::{entries, incident, open_and_page, user};
 
-use super::{BUFFER, Setup};
+use super::{BUFFER, Setup, is_saved_in_plain_text};
 use crate::outages::join;
 use crate::{TIMEOUT, configuration};
 
@@ -57,6 +57,36 @@ fn sms_replies_count_through_a_server_that_is_cut_off_alone() {
         assert_eq!(entries(cut_off, *number, "acknowledge").len(), 1, "{name}");
         assert_eq!(twilio.sent_to(phone).len(), 1, "{name}");
     }
+}
+
+#[test]
+fn response_counts_even_if_the_paging_server_does_not_know_the_incident() {
+    let database = Server::start();
+    let link = Front::start();
+    let setup = Setup::new(database.new_url(), &format!("{BUFFER}peer_url = 'http://{}'", link.address()));
+    let unreachable = Front::start();
+    let mut second = setup.add_server(&format!("{BUFFER}peer_url = 'http://{}'", unreachable.address()));
+    second.wait_until("the server knows its peer", TIMEOUT, || {
+        String::from_utf8_lossy(&second.pd(&["status"]).stdout).contains("cannot reach one")
+    });
+    second
+        .wait_until("the configuration is saved", TIMEOUT, || is_saved_in_plain_text(&second, "Asia/Tokyo"));
+    // After this restart, the second server knows less than the first, and so gives way to it.
+    second.kill9();
+    database.crash();
+    second.listen().unwrap();
+    second.wait_until("the event is accepted", TIMEOUT, || second.trigger("db1").status == 202);
+    setup.wait_for_email("disk of db1");
+
+    link.forward_to(&setup.rig.url());
+    second.wait_until("the server leaves paging to its peer", TIMEOUT, || {
+        buffer_status(&second).is_some_and(|buffer| buffer.peer.is_some())
+    });
+    second.ok(&["ack", "db1"]);
+
+    database.up();
+    wait_for_recovery(&second);
+    assert_contains_all(&second.ok(&["list"]), &["acknowledged", "disk of db1"]);
 }
 
 #[test]

@@ -13,7 +13,8 @@ use pd_base::time::Timestamp;
 use uuid::Uuid;
 
 use super::{Change, IncidentCopy, merge, numbers};
-use crate::command::Operation;
+use crate::command::{Command, Operation, Rejection};
+use crate::decide::command::execute_for;
 use crate::decide::draft::Draft;
 use crate::decide::input::Input;
 use crate::decide::paging::{escalation, outcomes, page};
@@ -87,6 +88,12 @@ pub fn check_operation(
         }
         _ => Err(NEEDS_DATABASE),
     }
+}
+
+/// Whether the command is about something that this state does not have.
+pub fn refers_to_unknown(state: &State, command: &Command) -> bool {
+    let mut draft = Draft::new(state, command.accepted_at);
+    matches!(execute_for(&mut draft, command.actor, &command.operation), Err(Rejection::NotFound { .. }))
 }
 
 impl LocalState {

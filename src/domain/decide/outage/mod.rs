@@ -14,5 +14,5 @@ mod reopening;
 mod timelines;
 
 pub use self::change::{Change, ChangeKey, IncidentCopy};
-pub use self::local::{LocalState, Step, check_operation};
+pub use self::local::{LocalState, Step, check_operation, refers_to_unknown};
 pub use self::merge::merge;
