@@ -184,7 +184,7 @@ async fn repeated_reply_shows_current_incident_status() {
 #[tokio::test]
 async fn link_to_an_isolated_servers_incident_does_not_call_it_resolved() {
     let fixture = installation();
-    fixture.submit(Operation::ReserveNumbers { node: "isolated".into() });
+    fixture.submit(Operation::ReserveNumbers { node: "isolated".into(), highest: None });
     let page = open(&fixture, &token(&fixture, "eve", &[101])).await.text;
     assert_has(&page, &["This incident may still be paging"]);
     assert!(!page.contains("is resolved"), "{page}");

@@ -367,6 +367,9 @@ pub enum Operation {
     /// Reserves the incident numbers that a server uses during a database outage. Since format 8.
     ReserveNumbers {
         node: Arc<str>,
+        /// The highest incident number that the server had seen. The default is the current one.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        highest: Option<u64>,
     },
     /// Interpret a user's reply and act on it.
     ReceiveAnswer(Box<Reply>),

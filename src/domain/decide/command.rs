@@ -127,7 +127,7 @@ pub(crate) fn execute_for(
         outage::check_operation(&draft.state, user, operation).map_err(check::invalid)?;
     }
     match operation {
-        Operation::ReserveNumbers { node } => Ok(outage::numbers::reserve(draft, node)),
+        Operation::ReserveNumbers { node, highest } => Ok(outage::numbers::reserve(draft, node, *highest)),
         Operation::Bootstrap(setup) => bootstrap::bootstrap(draft, setup),
         Operation::EnableFormat { format } => enable_format(draft, *format),
         Operation::RevokeLinks => secrets::revoke_links(draft),

@@ -160,7 +160,8 @@ impl Outage {
             let mut pause = TICK;
             if buffer.is_usable() && buffer.local().is_none() && is_due() {
                 pause += backoff.next_pause(&*env.ids);
-                let operation = Operation::ReserveNumbers { node: node.as_str().into() };
+                let highest = Some(incidents.state.borrow().incidents_total);
+                let operation = Operation::ReserveNumbers { node: node.as_str().into(), highest };
                 if let Err(error) = commands.submit(Actor::SERVER, None, operation).await {
                     tracing::debug!(%error, "cannot reserve incident numbers yet; will retry");
                 }

@@ -18,7 +18,7 @@ const RESERVATIONS_MAX: usize = 100;
 /// Before format 8, local incidents are discarded after the outage. Their links must not match later incidents.
 const DISCARDED_OFFSET: u64 = 1_000_000;
 
-pub(crate) fn reserve(draft: &mut Draft, node: &Arc<str>) -> CommandOutput {
+pub(crate) fn reserve(draft: &mut Draft, node: &Arc<str>, highest_seen: Option<u64>) -> CommandOutput {
     let highest = draft.state.incidents_total;
     let mut others = Vec::from_iter(draft.state.outages.reservations.without(node));
     others.sort_by_key(|(_, reserved)| std::cmp::Reverse(reserved.at));
@@ -34,7 +34,10 @@ pub(crate) fn reserve(draft: &mut Draft, node: &Arc<str>) -> CommandOutput {
     };
     // The digit 0 is never reserved, so that normal numbering always finds a number.
     let digit = reservations.get(node).map(|own| own.digit).or((1..=9).min_by_key(last_used)).unwrap_or(1);
-    let reservation = Reservation { from: Reservation::start_after(highest), digit, at: draft.now };
+    // An outage may have delayed the command. The numbers that the server has used since must stay reserved.
+    let from = Reservation::start_after(highest_seen.unwrap_or(highest));
+    let from = reservations.get(node).map_or(from, |own| own.from.max(from));
+    let reservation = Reservation { from, digit, at: draft.now };
     draft.emit(Fact::NumbersReserved { node: Arc::clone(node), reservation: Some(reservation) });
     CommandOutput::Changed
 }

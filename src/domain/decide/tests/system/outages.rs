@@ -48,7 +48,7 @@ impl Outage {
     fn new() -> Self {
         let mut world = World::new();
         for node in ["a", "b", "c"] {
-            world.accepts(None, Operation::ReserveNumbers { node: node.into() });
+            world.accepts(None, Operation::ReserveNumbers { node: node.into(), highest: None });
         }
         Self {
             world,
@@ -387,6 +387,15 @@ fn acknowledgment_of_a_critical_alert_survives_an_urgency_change_on_another_serv
             );
         }
     }
+}
+
+#[test]
+fn delayed_reservation_does_not_release_the_numbers_used_meanwhile() {
+    let mut outage = Outage::new();
+    outage.run("cut; a trigger x; b trigger y; a recover");
+    outage.world.accepts(None, Operation::ReserveNumbers { node: "b".into(), highest: Some(0) });
+    outage.run("db trigger z; db ack z; b recover");
+    assert_eq!(outage.incidents(), "#101 level 1 x1, #102 level 1 x1, #104 acknowledged x1");
 }
 
 #[test]
