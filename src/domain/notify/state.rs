@@ -83,6 +83,7 @@ pub struct FirstSend {
 pub struct OpenClaim {
     pub id: NotificationId,
     pub process: Uuid,
+    pub deadline: Timestamp,
     pub channel: Channel,
 }
 
@@ -142,8 +143,8 @@ impl State {
     pub fn open_claims(&self) -> impl Iterator<Item = OpenClaim> {
         self.claims.iter().filter_map(|(_, id)| {
             let notification = self.notifications.get(id)?;
-            let Progress::Claimed { process, .. } = notification.progress else { return None };
-            Some(OpenClaim { id: *id, process, channel: notification.contact.channel })
+            let Progress::Claimed { process, deadline } = notification.progress else { return None };
+            Some(OpenClaim { id: *id, process, deadline, channel: notification.contact.channel })
         })
     }
 

@@ -261,6 +261,22 @@ impl SendQueues {
     }
 }
 
+/// An [`Input::Outcome`], with the deadline that identifies its claim.
+#[derive(Clone)]
+pub struct Outcome {
+    pub(crate) ids: Vec<NotificationId>,
+    pub(crate) deadline: Timestamp,
+    process: Uuid,
+    outcome: AttemptOutcome,
+    jitter: u64,
+}
+
+impl From<Outcome> for Input {
+    fn from(Outcome { ids, process, outcome, jitter, .. }: Outcome) -> Self {
+        Self::Outcome { ids, process, outcome, jitter }
+    }
+}
+
 /// The result of a spawned task.
 enum Step {
     /// The state has caught up and includes the claim's pages.
@@ -312,7 +328,7 @@ impl Task {
     /// finishes the outstanding ones, which takes at most a claim's deadline plus the longest timeout.
     ///
     /// `outcomes` is read by the stage, which must keep running until this returns.
-    pub async fn run(mut self, outcomes: mpsc::Sender<Input>, shutdown: CancellationToken) {
+    pub async fn run(mut self, outcomes: mpsc::Sender<impl From<Outcome>>, shutdown: CancellationToken) {
         let mut closing = false;
         let mut is_stage_running = true;
         while !(closing && self.claims.is_empty() && self.attempts.is_empty()) {
@@ -338,7 +354,7 @@ impl Task {
         }
     }
 
-    async fn step(&mut self, step: Result<Step, JoinError>, outcomes: &mpsc::Sender<Input>) {
+    async fn step(&mut self, step: Result<Step, JoinError>, outcomes: &mpsc::Sender<impl From<Outcome>>) {
         let done = match step {
             Ok(Step::Done(done)) => Some(done),
             Ok(Step::Known(claim, permit)) => self.begin(claim, permit),
@@ -426,7 +442,7 @@ impl Task {
         None
     }
 
-    async fn finish(&mut self, done: ClaimResult, outcomes: &mpsc::Sender<Input>) {
+    async fn finish(&mut self, done: ClaimResult, outcomes: &mpsc::Sender<impl From<Outcome>>) {
         let ClaimResult { claim, permit, outcomes: results, destination, was_suspended, retry } = done;
         let channel = claim.contact.channel;
         if let Some(destination) = destination {
@@ -441,9 +457,9 @@ impl Task {
             if matches!(outcome, AttemptOutcome::Sent { .. }) {
                 self.capacity.note_sent(channel, 1, self.deps.clock.monotonic());
             }
-            let process = self.deps.process;
-            let chance = self.deps.ids.random();
-            if outcomes.send(Input::Outcome { ids, process, outcome, jitter: chance }).await.is_err() {
+            let (process, jitter) = (self.deps.process, self.deps.ids.random());
+            let outcome = Outcome { ids, process, deadline: claim.deadline, outcome, jitter };
+            if outcomes.send(outcome.into()).await.is_err() {
                 tracing::warn!("cannot record a delivery result: the notify stage has stopped");
             }
         }

@@ -29,7 +29,6 @@ use pd_base::backoff::Backoff;
 use pd_base::mutex::Mutex;
 use pd_domain::access::actor::Actor;
 use pd_domain::command::Operation;
-use pd_domain::notify::input::Input as NotifyInput;
 use pd_store::archive::Archive;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
@@ -40,7 +39,7 @@ use self::outcomes::{OUTCOMES_MAX, RecentOutcomes};
 use crate::buffer::Buffer;
 use crate::incidents::Incidents;
 use crate::ingest::{self, CommandIntake};
-use crate::notify::dispatcher::{self, Dispatcher};
+use crate::notify::dispatcher::{self, Dispatcher, Outcome};
 use crate::notify::stage::Notify;
 use crate::peers::PeerStatus;
 use crate::stage::{Handle, ProcessEnv};
@@ -112,32 +111,27 @@ impl Outage {
     /// Runs the dispatcher, and keeps a copy of each outcome. The local state also needs the outcomes of the
     /// messages that were being sent when the store failed.
     pub async fn send(self: Arc<Self>, task: dispatcher::Task, shutdown: CancellationToken) {
-        let (sender, mut receiver) = mpsc::channel(OUTCOMES_MAX);
+        let (sender, mut receiver) = mpsc::channel::<Outcome>(OUTCOMES_MAX);
         let distribute = async {
             while let Some(outcome) = receiver.recv().await {
-                self.keep_outcome(NotifyInput::clone(&outcome));
+                self.outcomes.lock().keep(Outcome::clone(&outcome));
                 // The stage takes no inputs during an outage, so waiting for its queue would stop all sending.
                 let stage = &self.deps.notify.local;
                 if self.deps.buffer.local().is_none() {
-                    let _ = stage.send(outcome).await;
+                    let _ = stage.send(outcome.into()).await;
                 } else if self.is_claim_in_store(&outcome) {
-                    let _ = stage.try_send(outcome);
+                    let _ = stage.try_send(outcome.into());
                 }
             }
         };
         join(task.run(sender, shutdown), distribute).await;
     }
 
-    fn is_claim_in_store(&self, outcome: &NotifyInput) -> bool {
+    fn is_claim_in_store(&self, outcome: &Outcome) -> bool {
         let state = self.deps.notify.state.borrow();
         let is_claimed =
             |id| state.notifications.get(id).is_some_and(|notification| !notification.is_planned());
-        matches!(outcome, NotifyInput::Outcome { ids, .. } if ids.iter().any(is_claimed))
-    }
-
-    fn keep_outcome(&self, outcome: NotifyInput) {
-        let stored = self.deps.buffer.local().is_none().then(|| Arc::clone(&self.deps.notify.state.borrow()));
-        self.outcomes.lock().keep(outcome, stored.as_deref());
+        outcome.ids.iter().any(is_claimed)
     }
 
     /// Records the outcomes of messages that were still being sent when the last outage ended.
