@@ -201,7 +201,7 @@ impl Checker {
     }
 
     pub(crate) fn record_local_send(&mut self, process: Uuid, message: &Message) {
-        self.messages.end_claim(process, id_of(message));
+        self.messages.record_local_send(process, id_of(message));
     }
 
     pub(crate) fn check_canary_paged(&mut self, trace: &Trace, key: &str) {

@@ -28,6 +28,7 @@ const REMEMBERED_FOR: Duration = Duration::from_secs(200);
 /// An alert that an event has resolved.
 #[derive(Clone)]
 struct ResolvedAlert {
+    number: IncidentNumber,
     at: Seq,
     /// The first and the latest trigger of the alert.
     closed: [EventAddress; 2],
@@ -51,6 +52,8 @@ pub(super) struct KeyChecks {
     resolved: BTreeMap<(IntegrationId, DedupKey), Vec<ResolvedAlert>>,
     latest: Option<(IntegrationId, DedupKey)>,
     opened_in: BTreeMap<IncidentNumber, Seq>,
+    /// The incident that each replayed trigger had reached during an outage. Another one may be open by the replay.
+    handled_by: BTreeMap<EventAddress, IncidentNumber>,
 }
 
 impl KeyChecks {
@@ -79,6 +82,9 @@ impl KeyChecks {
         if let Fact::IncidentOpened(opened) = fact {
             self.opened_in.insert(opened.number, seq);
         }
+        if let Fact::TriggerReplayed { alert, address, .. } = fact {
+            self.handled_by.insert(*address, state.without_duplicates(&[alert.number])[0]);
+        }
         if let Fact::AlertResolved { number, alert, by: Agent::Integration(integration), event, .. } = fact
             && let Some(incident) = state.incidents.get(number)
             && let Some(alert) = incident.alerts.get(usize::try_from(*alert).unwrap_or(usize::MAX))
@@ -86,6 +92,7 @@ impl KeyChecks {
             let key = (*integration, alert.dedup_key.clone());
             self.latest = Some(key.clone());
             self.resolved.entry(key).or_default().push(ResolvedAlert {
+                number: *number,
                 at: seq,
                 closed: [alert.first, alert.latest],
                 remembered: false,
@@ -211,7 +218,10 @@ impl KeyChecks {
             let resolve =
                 attempts.iter().find(|attempt| decided(attempt).is_some_and(|(at, _)| at == address))?;
             let belongs = |(address, entry): (EventAddress, Seq)| {
-                resolved.closed.contains(&address) || (resolved.opened_in < entry && entry < resolved.at)
+                let was_open = resolved.opened_in < entry && entry < resolved.at;
+                let is_elsewhere =
+                    self.handled_by.get(&address).is_some_and(|number| *number != resolved.number);
+                resolved.closed.contains(&address) || (was_open && !is_elsewhere)
             };
             let later = attempts.iter().find(|attempt| {
                 attempt.action == EventAction::Trigger

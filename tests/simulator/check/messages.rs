@@ -28,6 +28,8 @@ pub(super) struct MessageChecks {
     planned: BTreeSet<PageId>,
     /// The last claim of each notification by each process.
     claims: BTreeMap<(NotificationId, Uuid), Arc<Claim>>,
+    /// The messages that each process last sent without the database.
+    local_sends: BTreeSet<(NotificationId, Uuid)>,
     /// Number of times that providers accepted each notification.
     accepted: BTreeMap<NotificationId, u32>,
     /// Messages that providers accepted from a server without the database. Their results may be stored later.
@@ -63,6 +65,7 @@ impl MessageChecks {
     /// Records that a process handed a message to a provider. If the message's claim has been lost, only the
     /// message's own ID is counted.
     pub(super) fn record_handover(&mut self, process: Uuid, message: &Message) {
+        self.local_sends.remove(&(id_of(message), process));
         let claim = self.claims.get(&(id_of(message), process)).map(|claim| claim.ids.clone());
         for id in claim.unwrap_or_else(|| vec![id_of(message)]) {
             *self.handed.entry(id).or_default() += 1;
@@ -206,8 +209,10 @@ impl MessageChecks {
         stale.map(describe).into_iter().collect()
     }
 
-    /// Keeps a retry during a database outage from being mistaken for the attempt whose claim is in the journal.
-    pub(super) fn end_claim(&mut self, process: Uuid, id: NotificationId) {
+    /// Keeps a retry during a database outage from being mistaken for an attempt whose claim is in the journal,
+    /// or is stored late.
+    pub(super) fn record_local_send(&mut self, process: Uuid, id: NotificationId) {
+        self.local_sends.insert((id, process));
         self.claims.remove(&(id, process));
     }
 
@@ -218,7 +223,8 @@ impl MessageChecks {
         channel: Channel,
         message: &Message,
     ) -> Vec<String> {
-        let Some(claim) = self.claims.get(&(id_of(message), process)) else {
+        let key = (id_of(message), process);
+        let Some(claim) = self.claims.get(&key).filter(|_| !self.local_sends.contains(&key)) else {
             self.accepted_in_outage.insert(id_of(message));
             if message.about().len() > 1 {
                 self.bundled_in_outage
