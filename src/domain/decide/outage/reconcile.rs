@@ -12,6 +12,7 @@ use super::duplicates::has_same_key;
 use super::reopening::{self, Reopening, was_still_firing};
 use super::timelines;
 use crate::access::actor::Agent;
+use crate::decide::incidents::urgency::max_severity;
 use crate::event::source_order::CLOCK_SKEW_MAX;
 use crate::incident::{Alert, Incident, LogEntry, LogEntryKind, NotifyOutcome, Status};
 use crate::notification::progress::ReplacedPages;
@@ -85,6 +86,9 @@ pub(super) fn reconcile(ours: Option<&Incident>, theirs: &Incident) -> Reconcile
     for entry in only_loser.iter().filter(|entry| !timelines::is_superseded(entry, only_winner)) {
         copy_edit(&mut incident, loser, entry);
     }
+    if became_urgent(winner, only_winner, loser) {
+        incident.urgency = winner.urgency;
+    }
     if only_loser.iter().any(|entry| matches!(entry.what, LogEntryKind::Snoozed { .. })) {
         keep_snooze(&mut incident, loser);
     }
@@ -125,10 +129,13 @@ pub(super) fn reconcile(ours: Option<&Incident>, theirs: &Incident) -> Reconcile
 /// Whether the incident is urgent because of one of `entries`, which `other` does not have. Whoever responded to
 /// `other` saw a lesser problem.
 pub(super) fn became_urgent(incident: &Incident, entries: &[LogEntry], other: &Incident) -> bool {
+    // The highest severity sorts first.
+    let is_more_severe = max_severity(incident) < max_severity(other);
     let is_cause = |entry: &LogEntry| match entry.what {
         // Both sides follow the service's support hours on their own.
         LogEntryKind::UrgencyChanged { urgency: Urgency::High } => {
-            !matches!(entry.agent, Agent::Service(_)) && !timelines::is_superseded(entry, &other.timeline)
+            !matches!(entry.agent, Agent::Service(_))
+                && (is_more_severe || !timelines::is_superseded(entry, &other.timeline))
         }
         LogEntryKind::Released { .. } => other.hold.is_some(),
         _ => false,

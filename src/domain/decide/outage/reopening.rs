@@ -12,8 +12,10 @@ use crate::decide::paging::escalation;
 use crate::event::source_order::CLOCK_SKEW_MAX;
 use crate::fact::Fact;
 use crate::id::{AlertPosition, IncidentNumber};
+use crate::incident::action::ActionKind;
 use crate::incident::{
     Alert, CancelReason, EscalateReason, Incident, LogEntry, LogEntryKind, ResolveReason, Status,
+    UnacknowledgeReason,
 };
 
 /// One side has resolved the incident, but the other side has an alert that keeps it open.
@@ -128,6 +130,14 @@ pub(super) fn restore_response(draft: &mut Draft, number: IncidentNumber, respon
         LogEntryKind::Snoozed { until, .. } => acknowledgement::snooze(draft, number, response.agent, until),
         LogEntryKind::Unacknowledged { reason } => {
             return acknowledgement::unacknowledge(draft, number, response.agent, reason);
+        }
+        LogEntryKind::Undone { what: ActionKind::Acknowledge | ActionKind::Snooze } => {
+            return acknowledgement::unacknowledge(
+                draft,
+                number,
+                response.agent,
+                UnacknowledgeReason::Requested,
+            );
         }
         _ => return,
     }

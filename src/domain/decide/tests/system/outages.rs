@@ -154,8 +154,9 @@ impl Outage {
                 };
                 vec![world.command(Some("ann"), snooze)]
             }
-            ("lower", Some(number)) => {
-                let change = IncidentChange { urgency: Some(Urgency::Low), ..IncidentChange::of(number) };
+            ("lower" | "raise", Some(number)) => {
+                let urgency = Some(if action == "lower" { Urgency::Low } else { Urgency::High });
+                let change = IncidentChange { urgency, ..IncidentChange::of(number) };
                 vec![world.command(Some("ann"), Operation::UpdateIncidents(vec![change]))]
             }
             ("escalate", Some(number)) => {
@@ -331,8 +332,13 @@ fn recovery_pages_only_for_what_nobody_has_seen() {
 
 #[test]
 fn response_to_a_warning_does_not_silence_a_critical_alert() {
-    for script in ["b trigger; a ack", "b trigger; a snooze", "a ack; b trigger", "b trigger; a warn; a ack"]
-    {
+    for script in [
+        "b trigger; a ack",
+        "b trigger; a snooze",
+        "a ack; b trigger",
+        "b trigger; a warn; a ack",
+        "b trigger; a raise; a lower; a ack",
+    ] {
         for first in ["a", "b"] {
             let mut outage = Outage::new();
             outage.follow_severity();

@@ -36,6 +36,17 @@ fn group_continues_if_another_server_had_added_an_alert_before_it_closed() {
 }
 
 #[test]
+fn undone_acknowledgment_does_not_return_when_a_group_reopens() {
+    for first in ["a", "b"] {
+        let mut outage = Outage::new();
+        outage.group_alerts();
+        outage.run("db trigger x; db ack x; cut; b trigger y; a undo; a resolve x");
+        outage.run(&format!("{first} recover; a recover; b recover"));
+        assert_eq!(outage.incidents(), "#1 level 1 x1", "{first}");
+    }
+}
+
+#[test]
 fn alert_that_arrives_after_its_group_closed_pages() {
     for first in ["a", "b"] {
         let mut outage = Outage::new();
