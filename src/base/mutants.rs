@@ -133,6 +133,10 @@ mutants! {
     EveryServerPages,
     /// When a partition ends, both sides keep paging until one of them gives way.
     HandoverSkipped,
+    /// A server that returns during a later outage does not learn what the database stored while it was away.
+    MissedIncidentsNotShared,
+    /// Such a server keeps the incidents that have been archived meanwhile.
+    ArchivedIncidentsKept,
     /// A server that is cut off alone does not use a peer's database connection.
     RelayUnused,
     /// During an outage, a server does not fetch what its peers have done.

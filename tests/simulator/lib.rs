@@ -34,6 +34,7 @@ mod providers;
 mod reply_providers;
 mod responders;
 mod restoring;
+mod returning_server;
 mod rng;
 mod simulation_run;
 mod snapshot_corruption;
@@ -141,7 +142,7 @@ async fn simulate(seed: u64, mode: Mode, with_trace: bool) -> Report {
         tokio::spawn(overload::run(Arc::clone(&simulation)));
     } else if mode == Mode::Providers {
         provider_outages::start(&simulation);
-    } else if outage != Some(plan::OutageScenario::Scripted) {
+    } else if !outage.is_some_and(plan::OutageScenario::is_scripted) {
         tokio::spawn(fault_schedule::run(Arc::clone(&simulation)));
     }
     if mode == Mode::Replies {

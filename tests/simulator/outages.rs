@@ -14,6 +14,7 @@ use super::monitoring::{Attempt, event_body};
 use super::outage_responses;
 use super::plan::OutageScenario;
 use super::process;
+use super::returning_server;
 use super::rng::Rng;
 use super::simulation_run::{SimulationRun, machine_name};
 use super::store_faults::FaultRates;
@@ -28,6 +29,7 @@ pub(super) async fn run(run: Arc<SimulationRun>, scenario: OutageScenario) {
     match scenario {
         OutageScenario::RandomFaults => repeat_outages(run).await,
         OutageScenario::Scripted => outage_responses::run(run).await,
+        OutageScenario::ReturningServer => returning_server::run(run).await,
         OutageScenario::FailingProviders => {
             // The database returns before or after the deadline for delivering every page.
             let ends_at = run.plan.heals_at + run.rng.millis(0, 130_000);

@@ -174,6 +174,15 @@ pub(super) enum OutageScenario {
     Scripted,
     /// Everything that happens in [`Mode::Providers`].
     FailingProviders,
+    /// See [`super::returning_server`].
+    ReturningServer,
+}
+
+impl OutageScenario {
+    /// Whether there are no random alerts, responses or faults.
+    pub(super) fn is_scripted(self) -> bool {
+        matches!(self, Self::Scripted | Self::ReturningServer)
+    }
 }
 
 impl Plan {
@@ -183,15 +192,16 @@ impl Plan {
         }
         let (scenario, mode) = match seed % 5 {
             0 => (OutageScenario::FailingProviders, Mode::Providers),
+            _ if seed % 20 == 11 => (OutageScenario::ReturningServer, mode),
             1 | 3 => (OutageScenario::Scripted, mode),
             _ => (OutageScenario::RandomFaults, mode),
         };
-        let plan = Self { outage: Some(scenario), ..Self::of_mode(seed, mode, rng) };
-        if scenario == OutageScenario::Scripted {
-            Self { monitors: 0, buffer_bytes: 1 << 20, ..plan }
-        } else {
-            plan
+        let mut plan = Self { outage: Some(scenario), ..Self::of_mode(seed, mode, rng) };
+        if scenario == OutageScenario::ReturningServer {
+            // The resolved incidents either are or are not archived by the time the server returns.
+            plan.purge.incidents = Duration::from_secs(*rng.pick(&[40, 150]));
         }
+        if scenario.is_scripted() { Self { monitors: 0, buffer_bytes: 1 << 20, ..plan } } else { plan }
     }
 
     fn of_mode(seed: u64, mode: Mode, rng: &Rng) -> Self {

@@ -177,7 +177,7 @@ async fn deliver(
         _ => {
             simulation.check(|check, trace| check.check_accepted(trace, process, channel, &message));
             if simulation.plan.mode != Mode::Providers
-                && simulation.plan.outage != Some(OutageScenario::Scripted)
+                && !simulation.plan.outage.is_some_and(OutageScenario::is_scripted)
             {
                 responders::on_message(&simulation, &rng, channel, &message);
             }

@@ -41,7 +41,7 @@ impl Reservation {
         (highest + 50).next_multiple_of(100)
     }
 
-    fn contains(&self, number: u64) -> bool {
+    pub(crate) fn contains(&self, number: u64) -> bool {
         number >= self.from && number % 10 == u64::from(self.digit)
     }
 }
@@ -109,7 +109,11 @@ impl Outages {
     pub(crate) fn expire_triggers(&mut self, now: Timestamp) {
         if now.since(self.merged_at) > Duration::from_mins(1) {
             let all = std::mem::take(&mut self.triggers).into_iter();
-            self.triggers = all.filter(|(_, old)| now.since(old.merged_at) < TRIGGERS_KEPT_FOR).collect();
+            // While a number is reserved, the server that used it has not returned.
+            let is_needed = |old: &HandledTriggers| {
+                now.since(old.merged_at) < TRIGGERS_KEPT_FOR || self.is_reserved(old.alert.number)
+            };
+            self.triggers = all.filter(|(_, old)| is_needed(old)).collect();
         }
     }
 }

@@ -2,11 +2,19 @@
 //! read it from their own positions.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
 
+use pd_base::mutants::{self, Mutant};
 use pd_domain::decide::outage::{Change, ChangeKey};
+use pd_domain::incident::Incident;
 use uuid::Uuid;
 
-use crate::peers::Cursors;
+use super::checkpoints::Base;
+use crate::peers::{Cursors, SyncRequest};
+
+/// How far a state may lag behind the database, including the difference between two clocks.
+const LAG_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
 pub(super) struct ChangeLog {
@@ -14,8 +22,8 @@ pub(super) struct ChangeLog {
     pub(super) id: Uuid,
     /// The events that the changes account for.
     pub(super) cursors: Cursors,
-    /// Whether a peer has asked for the open incidents, including unchanged ones.
-    pub(super) shares_open_incidents: bool,
+    /// The state that the changes apply to.
+    base: Option<Base>,
     /// The number of pages that this server has sent.
     pub(super) pages_sent: u64,
     by_version: BTreeMap<u64, Change>,
@@ -23,8 +31,22 @@ pub(super) struct ChangeLog {
 }
 
 impl ChangeLog {
-    pub(super) fn new(id: Uuid) -> Self {
-        Self { id, ..Self::default() }
+    pub(super) fn new(id: Uuid, base: Base) -> Self {
+        Self { id, base: Some(base), ..Self::default() }
+    }
+
+    /// Adds the incidents from before the outage that a peer with an older state has missed.
+    pub(super) fn add_missed_incidents(&mut self, peer: &SyncRequest) {
+        let Some(base) = self.base.as_ref().filter(|base| base.position > peer.position) else { return };
+        let is_missed = |incident: &&Arc<Incident>| {
+            let has_changed = incident.updated_at.plus(LAG_MAX) >= peer.since
+                && !mutants::is(Mutant::MissedIncidentsNotShared);
+            (has_changed || (peer.position == 0 && incident.is_open()))
+                && !self.versions.contains_key(&ChangeKey::Incident(incident.number))
+        };
+        let missed = base.state.incidents.incidents.values().filter(is_missed);
+        let copies: Vec<_> = missed.filter_map(|incident| base.state.copy_of(incident.number)).collect();
+        self.extend(copies);
     }
 
     pub(super) fn version(&self) -> u64 {

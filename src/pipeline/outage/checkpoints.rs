@@ -83,7 +83,7 @@ impl Checkpoints {
             saved_at = blob.saved_at;
         }
         let incidents = restore_saved(incidents, now.since(saved_at));
-        let state = LocalState { incidents, notify: Arc::new(notify::snapshot::restore(notify)) };
+        let state = LocalState::new(incidents, Arc::new(notify::snapshot::restore(notify)));
         Ok(Some(Saved { base: Base { state, since, position }, changes, saved_at }))
     }
 

@@ -128,10 +128,7 @@ impl Controller {
         let failed_at = self.detector.last_progress();
         let position = self.position();
         let age = if position == 0 { deps.buffer.saved_state_age() } else { now.checked_sub(failed_at) };
-        let state = LocalState {
-            incidents: deps.buffer.last_known_state(),
-            notify: Arc::clone(&deps.notify.state.borrow()),
-        };
+        let state = LocalState::new(deps.buffer.last_known_state(), Arc::clone(&deps.notify.state.borrow()));
         let base = Base { state, since: deps.env.clock.now().minus(age.unwrap_or_default()), position };
         tracing::warn!("cannot reach the database; continuing from the last known state");
         Some(Current::new(
@@ -261,6 +258,7 @@ impl Controller {
             is_candidate: is_running && deps.buffer.is_usable(),
             is_leader: current.is_some_and(|current| current.is_leader),
             position: current.map_or_else(|| self.position(), |current| current.local.position),
+            since: current.map_or_else(|| deps.env.clock.now(), |current| current.local.since),
         }
     }
 

@@ -10,6 +10,8 @@ use crate::peers::PeerStatus;
 const CANDIDATE_WAIT: Duration = Duration::from_secs(8);
 /// How long it tries to use the connection of a peer that has the database.
 const RELAY_WAIT: Duration = Duration::from_secs(30);
+/// A server whose state is older by this much has to hand over, because its schedules and services may be outdated.
+const OUTDATED_AFTER: Duration = Duration::from_secs(30);
 
 /// Whether this server should page. `waited` is how long pages have been due without any server sending them.
 pub(super) fn should_page(own: &PeerStatus, peers: &[PeerStatus], waited: Duration) -> bool {
@@ -20,8 +22,10 @@ pub(super) fn should_page(own: &PeerStatus, peers: &[PeerStatus], waited: Durati
     if own.is_leader {
         return !peers.iter().any(|peer| peer.is_leader && is_better(peer));
     }
+    let is_outdated =
+        |peer: &PeerStatus| peer.position < own.position && own.since.since(peer.since) > OUTDATED_AFTER;
     let must_wait_for = |peer: &PeerStatus| {
-        peer.is_leader
+        (peer.is_leader && !is_outdated(peer))
             || (peer.has_database && waited < RELAY_WAIT)
             || (peer.is_candidate && is_better(peer) && waited < CANDIDATE_WAIT)
     };
@@ -30,6 +34,8 @@ pub(super) fn should_page(own: &PeerStatus, peers: &[PeerStatus], waited: Durati
 
 #[cfg(test)]
 mod tests {
+    use pd_base::time::Timestamp;
+
     use super::*;
 
     fn server(description: &str) -> PeerStatus {
@@ -39,6 +45,7 @@ mod tests {
             is_candidate: !description.contains("stopping"),
             is_leader: description.contains("paging"),
             position: u64::from(!description.contains("restarted")),
+            since: Timestamp::default().plus(Duration::from_mins((!description.contains("outdated")).into())),
             ..PeerStatus::default()
         }
     }
@@ -52,6 +59,8 @@ mod tests {
             ("b", "a restarted", 0, true),
             ("b", "a stopping", 0, true),
             ("a", "b paging", 99, false),
+            ("a", "b paging restarted", 0, false),
+            ("a", "b paging restarted outdated", 0, true),
             ("b paging", "a", 0, true),
             ("b paging", "a paging", 0, false),
             ("a paging", "b paging", 0, true),

@@ -1,6 +1,7 @@
 //! Runs the pipeline on this server's local state. One round fetches the peers' changes, decides, saves the result,
 //! and only then confirms commands and sends messages.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use std::time::Duration;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 use pd_domain::decide::input::Input;
-use pd_domain::decide::outage::{Change, LocalState, Step};
+use pd_domain::decide::outage::{ArchivedIncidents, Change, LocalState, Step};
 use pd_domain::incident::NotifyOutcome;
 use pd_domain::notify::Fact as NotifyFact;
 use pd_domain::notify::input::Input as NotifyInput;
@@ -54,7 +55,6 @@ pub(super) struct Local {
     synced_peers: Vec<PeerStatus>,
     /// Since when a peer has competed for this server's work, in monotonic time.
     contested_since: Option<Duration>,
-    has_shared_open_incidents: bool,
     view_version: u64,
 }
 
@@ -74,7 +74,10 @@ impl Local {
         let mut local = Self::new(outage, &saved.base, checkpoints);
         outage.changes.lock().pages_sent = saved.changes.pages_sent;
         outage.deps.buffer.count_outage_pages(saved.changes.pages_sent);
-        local.merge(saved.changes.since(0, usize::MAX).0, saved.changes.cursors);
+        let (changes, _) = saved.changes.since(0, usize::MAX);
+        local.merge(changes.clone(), saved.changes.cursors);
+        // The database still needs the notes that were added to archived incidents.
+        outage.changes.lock().extend(changes.into_iter().filter(|change| local.state.is_archived(change)));
         local.state.note_downtime(Span { start: saved.saved_at, end: local.now() });
         local
     }
@@ -82,10 +85,16 @@ impl Local {
     fn new(outage: &Arc<Outage>, base: &Base, checkpoints: Checkpoints) -> Self {
         let env = &outage.deps.env;
         let now = env.clock.now();
-        *outage.changes.lock() = ChangeLog::new(env.ids.uuid(now));
+        *outage.changes.lock() = ChangeLog::new(env.ids.uuid(now), base.clone());
         let mut state = base.state.detach(&outage.deps.node, now, env.ids.random());
         if base.position == 0 {
             state.note_downtime(Span { start: base.since, end: now });
+        } else {
+            let cutoff = base.since.minus(outage.deps.archive_after);
+            let archived = ArchivedIncidents::of(&base.state.incidents, cutoff);
+            let step = state.merge(&Change::Archived(Arc::new(archived)), now);
+            state = step.state;
+            outage.changes.lock().extend(step.changes);
         }
         Self {
             outage: Arc::clone(outage),
@@ -96,7 +105,6 @@ impl Local {
             peers: BTreeMap::new(),
             synced_peers: Vec::new(),
             contested_since: None,
-            has_shared_open_incidents: false,
             // Each server has its own range, so that a client cannot resume one server's stream on another.
             view_version: (1 << 52) | (env.ids.random() >> 44 << 32),
         }
@@ -162,7 +170,6 @@ impl Local {
         self.decide(&inputs, is_paging);
         outage.changes.lock().advance(cursors);
         let claims = if is_paging { self.claim() } else { Vec::new() };
-        self.share_open_incidents();
 
         let saved = self.checkpoints.save(&outage.changes, deps.env.clock.now()).await;
         deps.buffer.note_disk_result(&saved);
@@ -212,14 +219,16 @@ impl Local {
             }
         }
         let request = |node: &str| {
-            let since = self.peers.get(node).and_then(|peer| peer.version);
             Request::Sync(SyncRequest {
-                since,
+                version: self.peers.get(node).and_then(|peer| peer.version),
                 events_from: events_from.clone(),
-                needs_open_incidents: self.position == 0,
+                position: self.position,
+                since: self.since,
             })
         };
-        let responses = buffer.peers().call_all(request, SYNC_TIMEOUT).await;
+        let mut responses = buffer.peers().call_all(request, SYNC_TIMEOUT).await;
+        // The peer with the latest state knows best which incidents are over.
+        responses.sort_by_key(|response| Reverse(response.status().map(|status| status.position)));
         self.synced_peers.clear();
         for response in responses {
             let Response::Sync(response) = response else { continue };
@@ -317,14 +326,6 @@ impl Local {
             BTreeSet::new(),
         );
         self.apply(|state| state.decide(&[], &offers, now, true)).unwrap_or_default()
-    }
-
-    fn share_open_incidents(&mut self) {
-        let mut log = self.outage.changes.lock();
-        if log.shares_open_incidents && !std::mem::replace(&mut self.has_shared_open_incidents, true) {
-            let open = self.state.incidents.incidents.values().filter(|incident| incident.is_open());
-            log.extend(open.filter_map(|incident| self.state.copy_of(incident.number)));
-        }
     }
 
     /// Runs the rules, and returns the notify stage's facts. If the rules panic, nothing changes.

@@ -71,14 +71,17 @@ impl Outage {
     async fn sync(&self, request: SyncRequest) -> SyncResponse {
         let buffer = &self.deps.buffer;
         // Once this server has the store again, it replays its events itself.
-        let events = match request.events_from.filter(|_| buffer.local().is_some()) {
-            Some(cursors) => buffer.undecided(&cursors).await.unwrap_or_default(),
+        let events = match request.events_from.as_ref().filter(|_| buffer.local().is_some()) {
+            Some(cursors) => buffer.undecided(cursors).await.unwrap_or_default(),
             None => Vec::new(),
         };
         let status = self.status();
         let mut log = self.changes.lock();
-        log.shares_open_incidents |= request.needs_open_incidents;
-        let since = request.since.filter(|(id, _)| *id == log.id).map_or(0, |(_, version)| version);
+        let since = request.version.filter(|(id, _)| *id == log.id).map_or(0, |(_, version)| version);
+        // The peer must learn that an incident was resolved before it sees the next one for the same alert.
+        if since == 0 {
+            log.add_missed_incidents(&request);
+        }
         let (changes, version) = log.since(since, CHANGES_PER_RESPONSE);
         let cursors = (version == log.version()).then(|| log.cursors.clone());
         SyncResponse { status, version: (log.id, version), changes, cursors, events }

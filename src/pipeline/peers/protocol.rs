@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use pd_base::time::Timestamp;
 use pd_domain::command::{Command, CommandResult};
 use pd_domain::decide::outage::Change;
 use pd_store::journal::{Entry, Error, JournalName, Seq};
@@ -50,7 +51,7 @@ pub enum Response {
 }
 
 impl Response {
-    pub(super) fn status(&self) -> Option<&PeerStatus> {
+    pub(crate) fn status(&self) -> Option<&PeerStatus> {
         match self {
             Self::Status(status) => Some(status),
             Self::Sync(sync) => Some(&sync.status),
@@ -73,6 +74,8 @@ pub struct PeerStatus {
     pub is_leader: bool,
     /// The number of journal entries in its last known state, or 0 if it has only the configuration.
     pub position: u64,
+    /// When that state last matched the database.
+    pub since: Timestamp,
 }
 
 impl PeerStatus {
@@ -86,11 +89,12 @@ impl PeerStatus {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SyncRequest {
     /// The `version` of the previous response.
-    pub since: Option<(Uuid, u64)>,
+    pub version: Option<(Uuid, u64)>,
     /// Set if the caller is paging, and therefore needs the peer's events.
     pub events_from: Option<Cursors>,
-    /// Whether the caller was started during the outage, and lacks the incidents from before it.
-    pub needs_open_incidents: bool,
+    /// The caller's [`PeerStatus::position`] and [`PeerStatus::since`], which tell what it has missed.
+    pub position: u64,
+    pub since: Timestamp,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -113,7 +113,8 @@ impl BufferChecks {
                 self.stored.values().flat_map(|incident| &incident.timeline).filter(is_note).collect();
             let is_intact = |note: &LogEntry| {
                 let is_late = note.at.since(START.plus(*written_at)) > NOTE_DELAY_MAX;
-                note.agent.user().is_some() && !(is_late && self.scenario == Some(OutageScenario::Scripted))
+                note.agent.user().is_some()
+                    && !(is_late && self.scenario.is_some_and(OutageScenario::is_scripted))
             };
             if !matches!(notes[..], [note] if is_intact(note)) {
                 violations

@@ -7,6 +7,7 @@ use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use super::ArchivedIncidents;
 use crate::command::CommandResult;
 use crate::fact::Fact;
 use crate::id::{ContactMethodId, HeartbeatId, IncidentNumber, UserId};
@@ -35,6 +36,8 @@ pub enum Change {
     Consent(UserId, ContactMethodId, ConsentChange),
     /// What a user would undo. It refers to pages by their local IDs, so the database does not take it.
     Action(Arc<LastAction>),
+    /// What a server with an older state must forget. The database does not need it.
+    Archived(Arc<ArchivedIncidents>),
 }
 
 /// One server's version of an incident, with the pages that are not finished.
@@ -54,11 +57,13 @@ pub enum ChangeKey {
     Command(Uuid),
     Consent(ContactMethodId),
     Action(UserId),
+    Archived,
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum MergeOrder {
-    /// These come first, or an alert's next incident would be mistaken for a duplicate of its previous one.
+    Archived,
+    /// These come early, or an alert's next incident would be mistaken for a duplicate of its previous one.
     Resolved,
     /// These must be open again before a duplicate's alerts can move to them.
     Reopened,
@@ -67,7 +72,12 @@ enum MergeOrder {
 }
 
 impl MergeOrder {
-    fn of(incident: &Incident) -> Self {
+    fn of(change: &Change) -> Self {
+        let incident = match change {
+            Change::Incident(copy) => &copy.incident,
+            Change::Archived(_) => return Self::Archived,
+            _ => return Self::Rest,
+        };
         if incident.duplicate_of().is_some() {
             Self::Duplicate
         } else if !incident.is_open() {
@@ -90,6 +100,7 @@ impl Change {
             Self::Command(record, _) => ChangeKey::Command(record.id),
             Self::Consent(_, method, _) => ChangeKey::Consent(*method),
             Self::Action(action) => ChangeKey::Action(action.by),
+            Self::Archived(_) => ChangeKey::Archived,
         }
     }
 
@@ -99,9 +110,7 @@ impl Change {
 
     /// Sorts changes for merging.
     pub fn sort(changes: &mut [Self]) {
-        changes.sort_by_cached_key(|change| {
-            (change.incident().map_or(MergeOrder::Rest, |incident| MergeOrder::of(incident)), change.key())
-        });
+        changes.sort_by_cached_key(|change| (MergeOrder::of(change), change.key()));
     }
 
     /// Returns the change that a fact makes to anything but an incident. `state` includes the fact.

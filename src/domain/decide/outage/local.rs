@@ -12,7 +12,7 @@ use imbl::ordmap::DiffItem;
 use pd_base::time::Timestamp;
 use uuid::Uuid;
 
-use super::{Change, IncidentCopy, merge, numbers};
+use super::{ArchivedIncidents, Change, IncidentCopy, merge, numbers};
 use crate::command::{Command, Operation, Rejection};
 use crate::decide::command::execute_for;
 use crate::decide::draft::Draft;
@@ -39,6 +39,7 @@ const INPUTS_ONLY: Budget = Budget { facts: 0, ..Budget::FULL };
 pub struct LocalState {
     pub incidents: Arc<State>,
     pub notify: Arc<notify::state::State>,
+    archived: Arc<ArchivedIncidents>,
 }
 
 /// The result of a decision on a [`LocalState`].
@@ -97,6 +98,10 @@ pub fn refers_to_unknown(state: &State, command: &Command) -> bool {
 }
 
 impl LocalState {
+    pub fn new(incidents: Arc<State>, notify: Arc<notify::state::State>) -> Self {
+        Self { incidents, notify, archived: Arc::default() }
+    }
+
     /// Prepares the last known state for use without the database.
     #[must_use]
     pub fn detach(&self, node: &str, now: Timestamp, random: u64) -> Self {
@@ -112,7 +117,7 @@ impl LocalState {
             notify::transfer::remove_page(&mut notify, page);
         }
         (notify.format, notify.epoch) = (incidents.format, incidents.epoch());
-        Self { incidents: Arc::new(incidents), notify: Arc::new(notify) }
+        Self::new(Arc::new(incidents), Arc::new(notify))
     }
 
     /// Records that the server was not running, so that heartbeats get more time.
@@ -157,8 +162,11 @@ impl LocalState {
 
     /// Applies a change that a peer or an earlier process made.
     pub fn merge(&self, change: &Change, now: Timestamp) -> Step {
-        if let Change::Action(action) = change {
-            return self.merge_action(action);
+        match change {
+            Change::Action(action) => return self.merge_action(action),
+            Change::Archived(archived) => return self.merge_archived(archived, now),
+            _ if self.is_archived(change) => return self.unchanged(),
+            _ => {}
         }
         // Webhook events are sent in order of ID, so later ones must sort after the peer's.
         let mut incidents = State::clone(&self.incidents);
@@ -167,8 +175,24 @@ impl LocalState {
         self.exchange_facts(decision, Vec::new(), now, INPUTS_ONLY).with_incidents_changed_since(self)
     }
 
+    /// Whether the change is about an archived incident, so that only the database can merge it.
+    pub fn is_archived(&self, change: &Change) -> bool {
+        change.incident().is_some_and(|incident| self.archived.contains(incident))
+    }
+
+    fn merge_archived(&self, archived: &Arc<ArchivedIncidents>, now: Timestamp) -> Step {
+        if !archived.is_newer_than(&self.archived) {
+            return self.unchanged();
+        }
+        let decision = archived.remove_from(&self.incidents, now);
+        let mut step = self.exchange_facts(decision, Vec::new(), now, INPUTS_ONLY);
+        step.state.archived = Arc::clone(archived);
+        step.changes.push(Change::Archived(Arc::clone(archived)));
+        step.with_incidents_changed_since(self)
+    }
+
     fn merge_action(&self, action: &Arc<LastAction>) -> Step {
-        let mut step = Step { state: self.clone(), changes: Vec::new(), notify_facts: Vec::new() };
+        let mut step = self.unchanged();
         if self.incidents.last_actions.get(&action.by).is_none_or(|ours| ours.at < action.at) {
             Arc::make_mut(&mut step.state.incidents).last_actions.insert(action.by, Arc::clone(action));
             step.changes.push(Change::Action(Arc::clone(action)));
@@ -206,6 +230,10 @@ impl LocalState {
         }))
     }
 
+    fn unchanged(&self) -> Step {
+        Step { state: self.clone(), changes: Vec::new(), notify_facts: Vec::new() }
+    }
+
     fn exchange_facts(
         &self,
         mut decision: Decision,
@@ -213,7 +241,7 @@ impl LocalState {
         now: Timestamp,
         budget: Budget,
     ) -> Step {
-        let mut step = Step { state: self.clone(), changes: Vec::new(), notify_facts: Vec::new() };
+        let mut step = self.unchanged();
         loop {
             let Decision { facts, state } = decision;
             step.changes.extend(facts.iter().filter_map(|fact| Change::of_fact(&state, fact)));

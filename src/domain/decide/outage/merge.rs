@@ -40,7 +40,7 @@ pub fn merge(state: &State, change: &Change, archived: &[Incident], now: Timesta
         Change::Message(user, message) => merge_message(&mut draft, *user, message),
         Change::Consent(user, method, consent) => merge_consent(&mut draft, *user, *method, *consent),
         // Only `LocalState::merge` applies these.
-        Change::Action(_) => {}
+        Change::Action(_) | Change::Archived(_) => {}
         Change::Reply(reply) => {
             if !state.conversations.replies_from(reply.result.user).any(|known| known == reply) {
                 draft.emit(Fact::AnswerDecided(Arc::clone(reply)));

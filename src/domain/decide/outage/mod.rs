@@ -2,8 +2,10 @@
 //! [`Change`]s. [`merge`] applies such a change to another state: a peer's during the outage, and the database's
 //! afterward. See `docs/design/buffer.md`.
 //!
-//! Suggested reading order: `local`, `change`, `merge`, `reconcile` with `timelines`, `reopening`, and `duplicates`.
+//! Suggested reading order: `local`, `change`, `merge`, `reconcile` with `timelines`, `reopening`, `duplicates`, and
+//! `archived`.
 
+mod archived;
 mod change;
 mod duplicates;
 mod local;
@@ -13,6 +15,7 @@ mod reconcile;
 mod reopening;
 mod timelines;
 
+pub use self::archived::ArchivedIncidents;
 pub use self::change::{Change, ChangeKey, IncidentCopy};
 pub use self::local::{LocalState, Step, check_operation, refers_to_unknown};
 pub use self::merge::merge;

@@ -101,7 +101,7 @@ impl Outage {
     }
 
     fn cut_off(&mut self) {
-        let known = LocalState { incidents: Arc::new(self.world.state.clone()), notify: Arc::default() };
+        let known = LocalState::new(Arc::new(self.world.state.clone()), Arc::default());
         for (node, random) in [("a", 1 << 20), ("b", 2 << 20), ("c", 3 << 20)] {
             let state = known.detach(node, self.world.now, random);
             self.servers.insert(node, Server { state, changes: BTreeMap::new(), events: Vec::new() });
