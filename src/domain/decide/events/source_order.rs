@@ -12,6 +12,7 @@ use crate::event::{DedupKey, Event, EventAction};
 use crate::evolve::CLOSES_RECENT_FOR;
 use crate::fact::Fact;
 use crate::id::{AlertPosition, IntegrationId};
+use crate::incident::Alert;
 
 /// Returns the event's position relative to the latest event with the same dedup key. If the new event is later,
 /// records it as the latest.
@@ -96,10 +97,20 @@ pub(super) fn is_replay_of_closed_alert(
     if !draft.state.is_replayed(trigger.address) {
         return false;
     }
+    let certainly_later = trigger.accepted_at.plus(CLOCK_SKEW_MAX);
+    let has_later_trigger = |alert: &Alert| {
+        (alert.integration, &alert.dedup_key) == (integration, key)
+            && alert.moved.is_none()
+            && alert.latest_at > certainly_later
+    };
+    if draft.state.closed_incidents(integration, key).flat_map(|closed| &closed.alerts).any(has_later_trigger)
+    {
+        return true;
+    }
     let Some(incident) = draft.state.closed_incidents(integration, key).next_back() else { return false };
     // `status_changed_at` is when the resolve was decided. If a user resolved the incident, this is also when they
     // acted. An alert source, however, may have sent its resolve much earlier.
-    let was_resolved_later = incident.status_changed_at > trigger.accepted_at.plus(CLOCK_SKEW_MAX);
+    let was_resolved_later = incident.status_changed_at > certainly_later;
     let was_resolved_by_user = incident.status_changed_by.user().is_some();
     was_resolved_later && (was_resolved_by_user || later_close == Some(CloseKind::Resolve))
 }

@@ -321,6 +321,11 @@ fn recovery_pages_only_for_what_nobody_has_seen() {
             0,
         ),
         ("db trigger; cut; b resolve; a trigger; c resolve; c tells b", "#1 resolved x2", 0),
+        (
+            "db trigger; cut; b resolve; a trigger; b trigger; b resolve; b tells db",
+            "#1 resolved x1, #102 resolved x1",
+            0,
+        ),
         ("cut; a typo; a typo; a close", "#101 resolved x0", 0),
         ("db trigger; cut; a ack; a tells b; b undo", "#1 level 1 x1", 0),
     ] {
