@@ -117,35 +117,43 @@ impl Reader {
     }
 }
 
-const UNKNOWN: &str =
-    "is not known to this server during the database outage, and may still be paging; try again";
+/// Why an incident cannot be shown. The text follows the incident's number in a sentence.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+pub(super) enum LoadError {
+    #[error("is not known to this server during the database outage, and may still be paging; try again")]
+    Unknown,
+    #[error("was resolved and is no longer stored")]
+    Expired,
+    #[error("was resolved; the archive is currently unavailable")]
+    ArchiveUnavailable,
+}
 
-/// Returns the page heading for an error from [`load`].
-pub(super) fn error_heading(error: &str) -> &'static str {
-    if error == UNKNOWN { "This incident may still be paging" } else { "This incident is resolved" }
+impl LoadError {
+    pub(super) fn heading(self) -> &'static str {
+        match self {
+            Self::Unknown => "This incident may still be paging",
+            Self::Expired | Self::ArchiveUnavailable => "This incident is resolved",
+        }
+    }
 }
 
 /// Loads an incident from the state or from the archive.
-///
-/// # Errors
-/// Returns an error if the incident cannot be shown. The error is a phrase that is meant to follow the incident's
-/// number in a sentence.
 pub(super) async fn load(
     deps: &Deps,
     state: &State,
     number: IncidentNumber,
-) -> Result<LoadedIncident, &'static str> {
+) -> Result<LoadedIncident, LoadError> {
     if let Some(incident) = state.incidents.get(&number) {
         return Ok(LoadedIncident::Live(Arc::clone(incident)));
     }
     if !deps.has_archive() {
-        return Err(UNKNOWN);
+        return Err(LoadError::Unknown);
     }
     match within(&*deps.clock, ARCHIVE_TIMEOUT, deps.archive.get(number)).await {
         Some(Ok(Some(closed))) => Ok(LoadedIncident::Archived(Box::new(closed))),
-        Some(Ok(None)) | Some(Err(_)) | None if state.outages.is_reserved(number) => Err(UNKNOWN),
-        Some(Ok(None)) => Err("was resolved and is no longer stored"),
-        Some(Err(_)) | None => Err("was resolved; the archive is currently unavailable"),
+        Some(Ok(None)) | Some(Err(_)) | None if state.outages.is_reserved(number) => Err(LoadError::Unknown),
+        Some(Ok(None)) => Err(LoadError::Expired),
+        Some(Err(_)) | None => Err(LoadError::ArchiveUnavailable),
     }
 }
 

@@ -138,10 +138,7 @@ pub(super) async fn render(
         [] => html::render(&test_page(&state, recipient)),
         [number] => match incident_status::load(&api.deps, &state, *number).await {
             Ok(found) => incident_page(api, &state, recipient, reader, (&found, feedback)).await,
-            Err(why) => html::render(&Notice::new(
-                incident_status::error_heading(why),
-                format!("Incident #{number} {why}."),
-            )),
+            Err(why) => html::render(&Notice::new(why.heading(), format!("Incident #{number} {why}."))),
         },
         _ => list(api, &state, recipient, reader, feedback),
     }?;

@@ -93,6 +93,14 @@ pub(super) fn is_stranded(state: &State, alert: &Alert) -> bool {
                 .is_some_and(|resolved_at| resolved_at <= alert.latest_at.plus(CLOCK_SKEW_MAX)))
 }
 
+pub(super) fn take_back_stranded_alerts(state: &State, duplicate: &mut Incident) {
+    for alert in duplicate.alerts.iter_mut().filter(|alert| is_stranded(state, alert)) {
+        alert.moved = None;
+        // Closing the duplicate has also marked its alerts as resolved.
+        alert.resolved_at.take_if(|at| *at == duplicate.status_changed_at);
+    }
+}
+
 fn is_indexed(state: &State, incident: &Incident) -> bool {
     let has_key = |key| state.open_keys.get(&(incident.service, key)) == Some(&incident.number);
     let has_alert = |alert: &Alert| {

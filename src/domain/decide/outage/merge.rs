@@ -69,11 +69,7 @@ fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: &[Incident])
         if duplicates::is_opposite_merge(&draft.state, &theirs) {
             return duplicates::copy_responses(draft, ours, &theirs);
         }
-        for alert in theirs.alerts.iter_mut().filter(|alert| duplicates::is_stranded(&draft.state, alert)) {
-            alert.moved = None;
-            // Closing the duplicate has also marked its alerts as resolved.
-            alert.resolved_at.take_if(|at| *at == theirs.status_changed_at);
-        }
+        duplicates::take_back_stranded_alerts(&draft.state, &mut theirs);
     }
     let mut result = reconcile(ours, &theirs);
     drop_taken_group_keys(&draft.state, &mut result.incident);
@@ -83,11 +79,7 @@ fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: &[Incident])
     }
     let overlapping = duplicates::find(&draft.state, &result.incident);
     let transfers = transfer_pages(draft, &mut result, &copy.pages);
-    let mut patches = IncidentPatch::between(live.as_deref(), result.incident).into_iter();
-    // A large incident may be split across entries. Its pages go with the first patch, which sets their IDs.
-    patches.next().into_iter().for_each(|first| draft.emit(Fact::IncidentPatched(Box::new(first))));
-    transfers.into_iter().for_each(|transfer| draft.emit(Fact::PagesTransferred(Box::new(transfer))));
-    patches.for_each(|patch| draft.emit(Fact::IncidentPatched(Box::new(patch))));
+    store(draft, result.incident, transfers);
     forget_earlier_actions(draft, &result.added);
 
     let mut announced = draft.state.clone();
@@ -115,6 +107,16 @@ fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: &[Incident])
     publish::decide(draft, &announced);
     if is_newly_reopened {
         reopening::announce_if_still_acknowledged(draft, number);
+    }
+}
+
+/// A large incident may be split across entries. Its pages go with the first patch, which sets their IDs.
+fn store(draft: &mut Draft, incident: Incident, transfers: Vec<PageTransfer>) {
+    let patches = IncidentPatch::between(draft.incident(incident.number).map(Arc::as_ref), incident);
+    let mut patches = patches.into_iter().map(|patch| Fact::IncidentPatched(Box::new(patch)));
+    let transfers = transfers.into_iter().map(|transfer| Fact::PagesTransferred(Box::new(transfer)));
+    for fact in patches.next().into_iter().chain(transfers).chain(patches) {
+        draft.emit(fact);
     }
 }
 

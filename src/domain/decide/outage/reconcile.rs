@@ -114,7 +114,8 @@ pub(super) fn reconcile(ours: Option<&Incident>, theirs: &Incident) -> Reconcile
             OverruledEvent::Earlier
         }
     });
-    let responses = reopening::responses_to_restore(winner, loser, reopening.as_ref());
+    let responses =
+        reopening::responses_to_restore((winner, only_winner), (loser, only_loser), reopening.as_ref());
     Reconciled {
         incident,
         added: only_theirs,

@@ -58,21 +58,19 @@ pub(super) fn find(ours: &Incident, theirs: &Incident, alerts: &[Alert]) -> Opti
 /// If the incident stays open, returns what responders did on the side where it closed, as far as that still applies.
 /// Closing an incident clears its acknowledgment, so only the timeline has it.
 pub(super) fn responses_to_restore(
-    open: &Incident,
-    closed: &Incident,
+    (open, only_open): (&Incident, &[LogEntry]),
+    (closed, only_closed): (&Incident, &[LogEntry]),
     reopening: Option<&Reopening>,
 ) -> Vec<LogEntry> {
     let is_new_problem = reopening.is_some_and(|reopening| reopening.cause == Cause::NewTrigger);
     if !open.is_open() || !has_closed_with_its_alerts(closed) || is_new_problem {
         return Vec::new();
     }
-    let only_open = timelines::difference(&open.timeline, &closed.timeline);
-    let only_closed = timelines::difference(&closed.timeline, &open.timeline);
-    if became_urgent(open, &only_open, closed) {
+    if became_urgent(open, only_open, closed) {
         return Vec::new();
     }
-    let last_intervention = timelines::last_intervention(&only_open);
-    let mut responses = timelines::final_responses(&only_closed);
+    let last_intervention = timelines::last_intervention(only_open);
+    let mut responses = timelines::final_responses(only_closed);
     responses.retain(|entry| {
         let survives_acknowledgment =
             matches!(entry.what, LogEntryKind::Snoozed { until, .. } if accepts_snooze(open, until));

@@ -131,7 +131,10 @@ pub(super) fn last_status_event(entries: &[LogEntry]) -> Option<Timestamp> {
 
 /// Returns when the alert's source last resolved it.
 pub(super) fn last_resolve_event(entries: &[LogEntry], index: usize) -> Option<Timestamp> {
-    let is_resolve = |entry: &&LogEntry| matches!((&entry.what, entry.agent), (Kind::AlertResolved { alert }, Agent::Integration(_)) if *alert as usize == index);
+    let is_resolve = |entry: &&LogEntry| {
+        matches!(entry.agent, Agent::Integration(_))
+            && matches!(entry.what, Kind::AlertResolved { alert } if alert as usize == index)
+    };
     entries.iter().filter(is_resolve).map(|entry| entry.at).max()
 }
 
