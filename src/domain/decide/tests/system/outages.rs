@@ -1,5 +1,6 @@
 //! Tests of what the database has after servers have worked without it.
 
+mod archived;
 mod groups;
 mod properties;
 
