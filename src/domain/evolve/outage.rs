@@ -25,7 +25,7 @@ pub(super) fn use_number(state: &mut State, number: IncidentNumber) {
 
 pub(super) fn patch_incident(state: &mut State, patch: &IncidentPatch) {
     let old = remove_incident(state, patch.fields.number);
-    if old.is_none() {
+    if old.is_none() && !patch.was_archived {
         use_number(state, patch.fields.number);
     }
     insert_incident(state, Arc::new(patch.apply(old.as_deref())));

@@ -1,5 +1,6 @@
 //! The difference between two versions of an incident, in pieces that fit into a journal entry.
 
+use pd_base::fields::is_default;
 use serde::{Deserialize, Serialize};
 
 use super::{Alert, Incident, LogEntry};
@@ -16,6 +17,9 @@ pub struct IncidentPatch {
     /// The timeline entries that were added or changed, by position.
     pub entries: Vec<(usize, LogEntry)>,
     pub timeline_len: usize,
+    /// Whether the incident returns from the archive, and so is not a new one.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub was_archived: bool,
 }
 
 impl IncidentPatch {
@@ -31,7 +35,7 @@ impl IncidentPatch {
             if alerts.is_empty() && entries.is_empty() && !patches.is_empty() {
                 return patches;
             }
-            patches.push(Self { fields: new.clone(), alerts, entries, timeline_len });
+            patches.push(Self { fields: new.clone(), alerts, entries, timeline_len, was_archived: false });
         }
     }
 
@@ -41,6 +45,9 @@ impl IncidentPatch {
             new.alerts.clone_from(&old.alerts);
             new.timeline.clone_from(&old.timeline);
             new.revision = new.revision.max(old.revision).saturating_add(1);
+        } else if self.was_archived {
+            // The archive would otherwise keep its old version.
+            new.revision = new.revision.saturating_add(1);
         }
         overwrite(&mut new.alerts, &self.alerts);
         overwrite(&mut new.timeline, &self.entries);

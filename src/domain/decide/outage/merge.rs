@@ -79,7 +79,8 @@ fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: &[Incident])
     }
     let overlapping = duplicates::find(&draft.state, &result.incident);
     let transfers = transfer_pages(draft, &mut result, &copy.pages);
-    store(draft, result.incident, transfers);
+    let was_archived = ours.is_some() && live.is_none();
+    store(draft, result.incident, transfers, was_archived);
     forget_earlier_actions(draft, &result.added);
 
     let mut announced = draft.state.clone();
@@ -111,9 +112,11 @@ fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: &[Incident])
 }
 
 /// A large incident may be split across entries. Its pages go with the first patch, which sets their IDs.
-fn store(draft: &mut Draft, incident: Incident, transfers: Vec<PageTransfer>) {
+fn store(draft: &mut Draft, incident: Incident, transfers: Vec<PageTransfer>, was_archived: bool) {
     let patches = IncidentPatch::between(draft.incident(incident.number).map(Arc::as_ref), incident);
-    let mut patches = patches.into_iter().map(|patch| Fact::IncidentPatched(Box::new(patch)));
+    let mut patches = patches
+        .into_iter()
+        .map(|patch| Fact::IncidentPatched(Box::new(IncidentPatch { was_archived, ..patch })));
     let transfers = transfers.into_iter().map(|transfer| Fact::PagesTransferred(Box::new(transfer)));
     for fact in patches.next().into_iter().chain(transfers).chain(patches) {
         draft.emit(fact);

@@ -3,9 +3,11 @@
 use std::sync::Arc;
 
 use super::Outage;
-use crate::decide::outage::{ArchivedIncidents, Change};
+use crate::decide::outage::{ArchivedIncidents, Change, merge};
 use crate::evolve::evolve;
 use crate::fact::Fact;
+use crate::id::IncidentNumber;
+use crate::incident::Incident;
 
 /// Archives every resolved incident, and returns what a peer would then report.
 fn archive(outage: &mut Outage) -> Change {
@@ -40,4 +42,17 @@ fn server_drops_only_the_incidents_that_were_archived() {
             incidents.map(|incident| format!("#{} {}", incident.number, incident.status.as_str())).collect();
         assert_eq!(listed, expected, "{before_archiving}; {afterward}");
     }
+}
+
+#[test]
+fn late_note_supersedes_the_archived_version_and_adds_no_incident() {
+    let mut outage = Outage::new();
+    outage.run("db trigger; cut; a note; db close; b trigger other; b recover");
+    let number = IncidentNumber::new(1);
+    let archived = [Incident::clone(&outage.world.state.incidents[&number])];
+    archive(&mut outage);
+    let change = outage.servers["a"].state.copy_of(number).unwrap();
+    let merged = merge(&outage.world.state, &change, &archived, outage.world.now).state;
+    assert!(merged.incidents[&number].revision > archived[0].revision);
+    assert_eq!(merged.incidents_total - merged.outages.skipped_numbers, 2);
 }
