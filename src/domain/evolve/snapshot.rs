@@ -161,6 +161,27 @@ pub enum Record {
     HandledTriggers(HandledTriggers),
 }
 
+impl Record {
+    /// Whether the record is something that people set up, and that paging or authentication depends on.
+    pub(crate) fn is_configuration(&self) -> bool {
+        matches!(
+            self,
+            Self::LinksRevoked(_)
+                | Self::User(_)
+                | Self::Service(_)
+                | Self::Policy(_)
+                | Self::Schedule(_)
+                | Self::Calendar(_)
+                | Self::Token(_)
+                | Self::Rules { .. }
+                | Self::Window(_)
+                | Self::Heartbeat(_)
+                | Self::Team(_)
+                | Self::Object(_)
+        )
+    }
+}
+
 /// Totals since the installation was set up.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Counters {
@@ -256,27 +277,16 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
 /// Returns only the records needed to accept an event, decide whom it pages, and check an API token.
 pub fn configuration_records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
     records(state).filter(|record| {
-        matches!(
-            record,
-            Record::Format(_)
-                | Record::Account(_)
-                | Record::Counters(_)
-                | Record::LinksRevoked(_)
-                | Record::Reservation(..)
-                | Record::Poll(..)
-                | Record::User(_)
-                | Record::Service(_)
-                | Record::Policy(_)
-                | Record::Schedule(_)
-                | Record::RoundRobin { .. }
-                | Record::Calendar(_)
-                | Record::Token(_)
-                | Record::Rules { .. }
-                | Record::Window(_)
-                | Record::Heartbeat(_)
-                | Record::Team(_)
-                | Record::Object(_)
-        )
+        record.is_configuration()
+            || matches!(
+                record,
+                Record::Format(_)
+                    | Record::Account(_)
+                    | Record::Counters(_)
+                    | Record::Reservation(..)
+                    | Record::Poll(..)
+                    | Record::RoundRobin { .. }
+            )
     })
 }
 

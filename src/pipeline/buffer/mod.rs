@@ -37,7 +37,7 @@ pub(crate) use self::blobs::{Blob, Blobs, OUTAGE_BASE};
 pub(crate) use self::local::LocalRequest;
 pub use self::local::LocalView;
 pub(crate) use self::log::{Attempt, EVENTS_FORMAT, Log, Note, RecordedPage, Slot, count_events};
-pub(crate) use self::saved_state::restore_saved;
+pub(crate) use self::saved_state::{drop_old_tokens, restore_saved};
 
 /// How long the replay is still considered to be running after it last made progress.
 const REPLAY_PAUSE_MAX: Duration = Duration::from_secs(10);

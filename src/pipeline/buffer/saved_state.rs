@@ -50,10 +50,14 @@ pub(super) async fn load(disk: &Arc<dyn JournalStore>, now: Timestamp) -> Result
 
 /// Restores a state that was written to the local disk `age` ago.
 pub(crate) fn restore_saved(mut records: Vec<Record>, age: Duration) -> Arc<State> {
+    drop_old_tokens(&mut records, age);
+    Arc::new(snapshot::restore(records.into_iter()))
+}
+
+pub(crate) fn drop_old_tokens(records: &mut Vec<Record>, age: Duration) {
     if age > TOKENS_VALID_FOR {
         records.retain(|record| !matches!(record, Record::Token(_)));
     }
-    Arc::new(snapshot::restore(records.into_iter()))
 }
 
 pub(super) async fn keep_current(buffer: &Buffer) {

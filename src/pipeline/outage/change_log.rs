@@ -2,19 +2,11 @@
 //! read it from their own positions.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::time::Duration;
 
-use pd_base::mutants::{self, Mutant};
-use pd_domain::decide::outage::{Change, ChangeKey};
-use pd_domain::incident::Incident;
+use pd_domain::decide::outage::{Change, ChangeKey, LocalState, SyncPoint};
 use uuid::Uuid;
 
-use super::checkpoints::Base;
-use crate::peers::{Cursors, SyncRequest};
-
-/// How far a state may lag behind the database, including the difference between two clocks.
-const LAG_MAX: Duration = Duration::from_secs(5);
+use crate::peers::Cursors;
 
 #[derive(Default)]
 pub(super) struct ChangeLog {
@@ -23,7 +15,7 @@ pub(super) struct ChangeLog {
     /// The events that the changes account for.
     pub(super) cursors: Cursors,
     /// The state that the changes apply to.
-    base: Option<Base>,
+    base: Option<LocalState>,
     /// The number of pages that this server has sent.
     pub(super) pages_sent: u64,
     by_version: BTreeMap<u64, Change>,
@@ -31,22 +23,16 @@ pub(super) struct ChangeLog {
 }
 
 impl ChangeLog {
-    pub(super) fn new(id: Uuid, base: Base) -> Self {
+    pub(super) fn new(id: Uuid, base: LocalState) -> Self {
         Self { id, base: Some(base), ..Self::default() }
     }
 
-    /// Adds the incidents from before the outage that a peer with an older state has missed.
-    pub(super) fn add_missed_incidents(&mut self, peer: &SyncRequest) {
-        let Some(base) = self.base.as_ref().filter(|base| base.position > peer.position) else { return };
-        let is_missed = |incident: &&Arc<Incident>| {
-            let has_changed = incident.updated_at.plus(LAG_MAX) >= peer.since
-                && !mutants::is(Mutant::MissedIncidentsNotShared);
-            (has_changed || (peer.position == 0 && incident.is_open()))
-                && !self.versions.contains_key(&ChangeKey::Incident(incident.number))
-        };
-        let missed = base.state.incidents.incidents.values().filter(is_missed);
-        let copies: Vec<_> = missed.filter_map(|incident| base.state.copy_of(incident.number)).collect();
-        self.extend(copies);
+    /// Adds what a peer with an older state has missed before the outage.
+    pub(super) fn add_missed_by(&mut self, peer: SyncPoint) {
+        let Some(base) = &self.base else { return };
+        let mut missed = base.missed_by(peer);
+        missed.retain(|change| !self.versions.contains_key(&change.key()));
+        self.extend(missed);
     }
 
     pub(super) fn version(&self) -> u64 {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use pd_base::mutants::{self, Mutant};
 use pd_base::mutex::Mutex;
 use pd_base::time::Timestamp;
-use pd_domain::decide::outage::{Change, LocalState};
+use pd_domain::decide::outage::{Change, LocalState, SyncPoint};
 use pd_domain::evolve::snapshot::{self, Record};
 use pd_domain::notify;
 use pd_store::journal::Error;
@@ -15,22 +15,13 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::change_log::ChangeLog;
-use crate::buffer::{Blob, Blobs, Buffer, OUTAGE_BASE, restore_saved};
+use crate::buffer::{Blob, Blobs, Buffer, OUTAGE_BASE, drop_old_tokens, restore_saved};
 use crate::peers::Cursors;
 
 /// The checkpoints are replaced with a single one when they have grown by this much, and have at least doubled.
 const COMPACT_AFTER_BYTES: usize = 2 << 20;
 /// How often an empty checkpoint is written. After a restart, the last one shows how long the server was down.
 const RENEW_AFTER: Duration = Duration::from_mins(1);
-
-/// The state that an outage starts from.
-#[derive(Clone)]
-pub(super) struct Base {
-    pub(super) state: LocalState,
-    pub(super) since: Timestamp,
-    /// See [`PeerStatus::position`](crate::peers::PeerStatus::position).
-    pub(super) position: u64,
-}
 
 #[derive(Serialize, Deserialize)]
 struct StoredBase {
@@ -49,7 +40,7 @@ struct Checkpoint {
 
 /// An outage that an earlier process did not finish.
 pub(super) struct Saved {
-    pub(super) base: Base,
+    pub(super) base: LocalState,
     pub(super) changes: ChangeLog,
     pub(super) saved_at: Timestamp,
 }
@@ -58,14 +49,14 @@ pub(super) struct Checkpoints {
     base: Blobs,
     changes: Blobs,
     /// The base, until it has been saved.
-    unsaved_base: Option<Base>,
+    unsaved_base: Option<LocalState>,
     /// The version of the change log that is on the disk, and when it was written.
     saved: Option<(u64, Timestamp)>,
     bytes_until_compaction: usize,
 }
 
 impl Checkpoints {
-    pub(super) fn new(buffer: &Buffer, unsaved_base: Option<Base>) -> Self {
+    pub(super) fn new(buffer: &Buffer, unsaved_base: Option<LocalState>) -> Self {
         let (base, changes) = (buffer.blobs(OUTAGE_BASE), buffer.blobs("outage/changes"));
         Self { base, changes, unsaved_base, saved: None, bytes_until_compaction: 0 }
     }
@@ -73,18 +64,24 @@ impl Checkpoints {
     pub(super) async fn load(&self, now: Timestamp) -> Result<Option<Saved>, Error> {
         let Some(blob) = self.base.load().await?.pop() else { return Ok(None) };
         let StoredBase { since, position, incidents, notify } = parse(&blob)?;
-        let mut saved_at = blob.saved_at;
+        let checkpoints = self.changes.load().await?;
+        let saved_at = checkpoints.last().unwrap_or(&blob).saved_at;
         let mut changes = ChangeLog::default();
-        for blob in self.changes.load().await? {
-            let checkpoint: Checkpoint = parse(&blob)?;
+        for blob in checkpoints {
+            let mut checkpoint: Checkpoint = parse(&blob)?;
+            for change in &mut checkpoint.changes {
+                if let Change::Configuration(configuration) = change {
+                    drop_old_tokens(&mut Arc::make_mut(configuration).records, now.since(saved_at));
+                }
+            }
             changes.extend(checkpoint.changes);
             changes.advance(checkpoint.cursors);
             changes.pages_sent = checkpoint.pages_sent;
-            saved_at = blob.saved_at;
         }
         let incidents = restore_saved(incidents, now.since(saved_at));
-        let state = LocalState::new(incidents, Arc::new(notify::snapshot::restore(notify)));
-        Ok(Some(Saved { base: Base { state, since, position }, changes, saved_at }))
+        let notify = Arc::new(notify::snapshot::restore(notify));
+        let base = LocalState::new(incidents, notify, SyncPoint { position, at: since });
+        Ok(Some(Saved { base, changes, saved_at }))
     }
 
     /// Makes the changes durable.
@@ -92,10 +89,11 @@ impl Checkpoints {
         if mutants::is(Mutant::OutageChangesNotSaved) {
             return Ok(());
         }
-        if let Some(Base { state, since, position }) = &self.unsaved_base {
+        if let Some(state) = &self.unsaved_base {
+            let SyncPoint { position, at: since } = state.synced;
             let incidents = snapshot::records(&state.incidents).collect();
             let notify = notify::snapshot::records(&state.notify).collect();
-            let bytes = encode(&StoredBase { since: *since, position: *position, incidents, notify });
+            let bytes = encode(&StoredBase { since, position, incidents, notify });
             self.base.replace(&bytes, now).await?;
             self.unsaved_base = None;
         }

@@ -14,11 +14,11 @@ use std::time::Duration;
 
 use pd_base::backoff::Backoff;
 use pd_base::clock::within;
-use pd_domain::decide::outage::LocalState;
+use pd_domain::decide::outage::{LocalState, SyncPoint};
 use pd_domain::span::Span;
 use pd_wire::buffer::Mode;
 
-use super::checkpoints::{Base, Checkpoints};
+use super::checkpoints::Checkpoints;
 use super::detector::{Detector, Store};
 use super::local::{Local, Work};
 use super::recovery::Recovery;
@@ -128,8 +128,9 @@ impl Controller {
         let failed_at = self.detector.last_progress();
         let position = self.position();
         let age = if position == 0 { deps.buffer.saved_state_age() } else { now.checked_sub(failed_at) };
-        let state = LocalState::new(deps.buffer.last_known_state(), Arc::clone(&deps.notify.state.borrow()));
-        let base = Base { state, since: deps.env.clock.now().minus(age.unwrap_or_default()), position };
+        let synced = SyncPoint { position, at: deps.env.clock.now().minus(age.unwrap_or_default()) };
+        let base =
+            LocalState::new(deps.buffer.last_known_state(), Arc::clone(&deps.notify.state.borrow()), synced);
         tracing::warn!("cannot reach the database; continuing from the last known state");
         Some(Current::new(
             Local::begin(&self.outage, &base),
@@ -228,7 +229,7 @@ impl Controller {
         let saved = deps.buffer.save_configuration().await;
         deps.buffer.note_disk_result(&current.local.checkpoints.remove().await.and(saved));
         deps.buffer.note_outage_ended(
-            Span { start: current.local.since, end: deps.env.clock.now() },
+            Span { start: current.local.state.synced.at, end: deps.env.clock.now() },
             self.outage.changes.lock().pages_sent,
         );
         recovery.resume_stages(deps).await;
@@ -257,8 +258,10 @@ impl Controller {
             has_recovered: has_store && current.is_none(),
             is_candidate: is_running && deps.buffer.is_usable(),
             is_leader: current.is_some_and(|current| current.is_leader),
-            position: current.map_or_else(|| self.position(), |current| current.local.position),
-            since: current.map_or_else(|| deps.env.clock.now(), |current| current.local.since),
+            synced: match current {
+                Some(current) => current.local.state.synced,
+                None => SyncPoint { position: self.position(), at: deps.env.clock.now() },
+            },
         }
     }
 

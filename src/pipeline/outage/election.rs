@@ -10,8 +10,6 @@ use crate::peers::PeerStatus;
 const CANDIDATE_WAIT: Duration = Duration::from_secs(8);
 /// How long it tries to use the connection of a peer that has the database.
 const RELAY_WAIT: Duration = Duration::from_secs(30);
-/// A server whose state is older by this much has to hand over, because its schedules and services may be outdated.
-const OUTDATED_AFTER: Duration = Duration::from_secs(30);
 
 /// Whether this server should page. `waited` is how long pages have been due without any server sending them.
 pub(super) fn should_page(own: &PeerStatus, peers: &[PeerStatus], waited: Duration) -> bool {
@@ -22,8 +20,10 @@ pub(super) fn should_page(own: &PeerStatus, peers: &[PeerStatus], waited: Durati
     if own.is_leader {
         return !peers.iter().any(|peer| peer.is_leader && is_better(peer));
     }
-    let is_outdated =
-        |peer: &PeerStatus| peer.position < own.position && own.since.since(peer.since) > OUTDATED_AFTER;
+    // An outdated server does not know the messages that people may reply to.
+    let is_outdated = |peer: &PeerStatus| {
+        peer.synced.position < own.synced.position && peer.synced.is_long_before(own.synced)
+    };
     let must_wait_for = |peer: &PeerStatus| {
         (peer.is_leader && !is_outdated(peer))
             || (peer.has_database && waited < RELAY_WAIT)
@@ -35,6 +35,7 @@ pub(super) fn should_page(own: &PeerStatus, peers: &[PeerStatus], waited: Durati
 #[cfg(test)]
 mod tests {
     use pd_base::time::Timestamp;
+    use pd_domain::decide::outage::SyncPoint;
 
     use super::*;
 
@@ -44,8 +45,11 @@ mod tests {
             has_database: description.contains("healthy"),
             is_candidate: !description.contains("stopping"),
             is_leader: description.contains("paging"),
-            position: u64::from(!description.contains("restarted")),
-            since: Timestamp::default().plus(Duration::from_mins((!description.contains("outdated")).into())),
+            synced: SyncPoint {
+                position: u64::from(!description.contains("restarted")),
+                at: Timestamp::default()
+                    .plus(Duration::from_mins((!description.contains("outdated")).into())),
+            },
             ..PeerStatus::default()
         }
     }

@@ -21,7 +21,7 @@ use uuid::Uuid;
 
 use super::Outage;
 use super::change_log::ChangeLog;
-use super::checkpoints::{Base, Checkpoints, Saved};
+use super::checkpoints::{Checkpoints, Saved};
 use crate::buffer::{EVENTS_FORMAT, LocalRequest, LocalView};
 use crate::incidents::{quarantine_event, read_events};
 use crate::peers::{BufferedEntry, Cursors, PeerStatus, Request, Response, SyncRequest};
@@ -47,8 +47,6 @@ pub(super) enum Work {
 pub(super) struct Local {
     outage: Arc<Outage>,
     pub(super) state: LocalState,
-    pub(super) since: Timestamp,
-    pub(super) position: u64,
     pub(super) checkpoints: Checkpoints,
     peers: BTreeMap<String, PeerProgress>,
     /// The status that each peer reported together with its latest changes.
@@ -66,7 +64,7 @@ struct PeerProgress {
 }
 
 impl Local {
-    pub(super) fn begin(outage: &Arc<Outage>, base: &Base) -> Self {
+    pub(super) fn begin(outage: &Arc<Outage>, base: &LocalState) -> Self {
         Self::new(outage, base, Checkpoints::new(&outage.deps.buffer, Some(base.clone())))
     }
 
@@ -82,16 +80,16 @@ impl Local {
         local
     }
 
-    fn new(outage: &Arc<Outage>, base: &Base, checkpoints: Checkpoints) -> Self {
+    fn new(outage: &Arc<Outage>, base: &LocalState, checkpoints: Checkpoints) -> Self {
         let env = &outage.deps.env;
         let now = env.clock.now();
         *outage.changes.lock() = ChangeLog::new(env.ids.uuid(now), base.clone());
-        let mut state = base.state.detach(&outage.deps.node, now, env.ids.random());
-        if base.position == 0 {
-            state.note_downtime(Span { start: base.since, end: now });
+        let mut state = base.detach(&outage.deps.node, now, env.ids.random());
+        if base.synced.position == 0 {
+            state.note_downtime(Span { start: base.synced.at, end: now });
         } else {
-            let cutoff = base.since.minus(outage.deps.archive_after);
-            let archived = ArchivedIncidents::of(&base.state.incidents, cutoff);
+            let cutoff = base.synced.at.minus(outage.deps.archive_after);
+            let archived = ArchivedIncidents::of(&base.incidents, cutoff);
             let step = state.merge(&Change::Archived(Arc::new(archived)), now);
             state = step.state;
             outage.changes.lock().extend(step.changes);
@@ -99,8 +97,6 @@ impl Local {
         Self {
             outage: Arc::clone(outage),
             state,
-            since: base.since,
-            position: base.position,
             checkpoints,
             peers: BTreeMap::new(),
             synced_peers: Vec::new(),
@@ -200,8 +196,12 @@ impl Local {
         let state = Arc::clone(&self.state.incidents);
         if deps.buffer.local().is_none_or(|view| view.mode != mode || !Arc::ptr_eq(&view.state, &state)) {
             self.view_version += 1;
-            let view =
-                LocalView { mode, state: Arc::clone(&state), version: self.view_version, since: self.since };
+            let view = LocalView {
+                mode,
+                state: Arc::clone(&state),
+                version: self.view_version,
+                since: self.state.synced.at,
+            };
             deps.buffer.set_local(Some(view));
             deps.incidents.hold(state);
         }
@@ -222,13 +222,12 @@ impl Local {
             Request::Sync(SyncRequest {
                 version: self.peers.get(node).and_then(|peer| peer.version),
                 events_from: events_from.clone(),
-                position: self.position,
-                since: self.since,
+                synced: self.state.synced,
             })
         };
         let mut responses = buffer.peers().call_all(request, SYNC_TIMEOUT).await;
         // The peer with the latest state knows best which incidents are over.
-        responses.sort_by_key(|response| Reverse(response.status().map(|status| status.position)));
+        responses.sort_by_key(|response| Reverse(response.status().map(|status| status.synced.position)));
         self.synced_peers.clear();
         for response in responses {
             let Response::Sync(response) = response else { continue };

@@ -80,7 +80,7 @@ impl Outage {
         let since = request.version.filter(|(id, _)| *id == log.id).map_or(0, |(_, version)| version);
         // The peer must learn that an incident was resolved before it sees the next one for the same alert.
         if since == 0 {
-            log.add_missed_incidents(&request);
+            log.add_missed_by(request.synced);
         }
         let (changes, version) = log.since(since, CHANGES_PER_RESPONSE);
         let cursors = (version == log.version()).then(|| log.cursors.clone());

@@ -3,9 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use pd_base::time::Timestamp;
 use pd_domain::command::{Command, CommandResult};
-use pd_domain::decide::outage::Change;
+use pd_domain::decide::outage::{Change, SyncPoint};
 use pd_store::journal::{Entry, Error, JournalName, Seq};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -72,16 +71,13 @@ pub struct PeerStatus {
     pub is_candidate: bool,
     /// Whether the server is paging without the database, or is handing that work back.
     pub is_leader: bool,
-    /// The number of journal entries in its last known state, or 0 if it has only the configuration.
-    pub position: u64,
-    /// When that state last matched the database.
-    pub since: Timestamp,
+    pub synced: SyncPoint,
 }
 
 impl PeerStatus {
     /// The candidate with the highest rank pages. That is the one that knows most.
     pub(crate) fn rank(&self) -> (u64, Reverse<String>) {
-        (self.position, Reverse(self.node.clone()))
+        (self.synced.position, Reverse(self.node.clone()))
     }
 }
 
@@ -92,9 +88,8 @@ pub struct SyncRequest {
     pub version: Option<(Uuid, u64)>,
     /// Set if the caller is paging, and therefore needs the peer's events.
     pub events_from: Option<Cursors>,
-    /// The caller's [`PeerStatus::position`] and [`PeerStatus::since`], which tell what it has missed.
-    pub position: u64,
-    pub since: Timestamp,
+    /// Tells what the caller has missed before the outage.
+    pub synced: SyncPoint,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -89,7 +89,8 @@ impl ArchivedIncidents {
     }
 }
 
-fn remove(draft: &mut Draft, incident: &Incident) {
+/// Removes an incident from a local state, with its pages.
+pub(super) fn remove(draft: &mut Draft, incident: &Incident) {
     let number = incident.number;
     draft.emit(Fact::PagesTransferred(Box::new(PageTransfer {
         number,

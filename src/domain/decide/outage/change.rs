@@ -7,7 +7,7 @@ use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::ArchivedIncidents;
+use super::{ArchivedIncidents, Configuration};
 use crate::command::CommandResult;
 use crate::fact::Fact;
 use crate::id::{ContactMethodId, HeartbeatId, IncidentNumber, UserId};
@@ -38,6 +38,8 @@ pub enum Change {
     Action(Arc<LastAction>),
     /// What a server with an older state must forget. The database does not need it.
     Archived(Arc<ArchivedIncidents>),
+    /// The configuration for such a server.
+    Configuration(Arc<Configuration>),
 }
 
 /// One server's version of an incident, with the pages that are not finished.
@@ -57,11 +59,13 @@ pub enum ChangeKey {
     Command(Uuid),
     Consent(ContactMethodId),
     Action(UserId),
+    Configuration,
     Archived,
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum MergeOrder {
+    Configuration,
     Archived,
     /// These come early, or an alert's next incident would be mistaken for a duplicate of its previous one.
     Resolved,
@@ -75,6 +79,7 @@ impl MergeOrder {
     fn of(change: &Change) -> Self {
         let incident = match change {
             Change::Incident(copy) => &copy.incident,
+            Change::Configuration(_) => return Self::Configuration,
             Change::Archived(_) => return Self::Archived,
             _ => return Self::Rest,
         };
@@ -101,6 +106,7 @@ impl Change {
             Self::Consent(_, method, _) => ChangeKey::Consent(*method),
             Self::Action(action) => ChangeKey::Action(action.by),
             Self::Archived(_) => ChangeKey::Archived,
+            Self::Configuration(_) => ChangeKey::Configuration,
         }
     }
 

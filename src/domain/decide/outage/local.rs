@@ -12,7 +12,7 @@ use imbl::ordmap::DiffItem;
 use pd_base::time::Timestamp;
 use uuid::Uuid;
 
-use super::{ArchivedIncidents, Change, IncidentCopy, merge, numbers};
+use super::{ArchivedIncidents, Change, Configuration, IncidentCopy, SyncPoint, merge, numbers};
 use crate::command::{Command, Operation, Rejection};
 use crate::decide::command::execute_for;
 use crate::decide::draft::Draft;
@@ -39,6 +39,9 @@ const INPUTS_ONLY: Budget = Budget { facts: 0, ..Budget::FULL };
 pub struct LocalState {
     pub incidents: Arc<State>,
     pub notify: Arc<notify::state::State>,
+    pub synced: SyncPoint,
+    /// Later than `synced` if the configuration has come from a peer.
+    configuration_synced: SyncPoint,
     archived: Arc<ArchivedIncidents>,
 }
 
@@ -98,8 +101,8 @@ pub fn refers_to_unknown(state: &State, command: &Command) -> bool {
 }
 
 impl LocalState {
-    pub fn new(incidents: Arc<State>, notify: Arc<notify::state::State>) -> Self {
-        Self { incidents, notify, archived: Arc::default() }
+    pub fn new(incidents: Arc<State>, notify: Arc<notify::state::State>, synced: SyncPoint) -> Self {
+        Self { incidents, notify, synced, configuration_synced: synced, archived: Arc::default() }
     }
 
     /// Prepares the last known state for use without the database.
@@ -117,7 +120,7 @@ impl LocalState {
             notify::transfer::remove_page(&mut notify, page);
         }
         (notify.format, notify.epoch) = (incidents.format, incidents.epoch());
-        Self::new(Arc::new(incidents), Arc::new(notify))
+        Self::new(Arc::new(incidents), Arc::new(notify), self.synced)
     }
 
     /// Records that the server was not running, so that heartbeats get more time.
@@ -165,6 +168,7 @@ impl LocalState {
         match change {
             Change::Action(action) => return self.merge_action(action),
             Change::Archived(archived) => return self.merge_archived(archived, now),
+            Change::Configuration(configuration) => return self.merge_configuration(configuration, now),
             _ if self.is_archived(change) => return self.unchanged(),
             _ => {}
         }
@@ -178,6 +182,23 @@ impl LocalState {
     /// Whether the change is about an archived incident, so that only the database can merge it.
     pub fn is_archived(&self, change: &Change) -> bool {
         change.incident().is_some_and(|incident| self.archived.contains(incident))
+    }
+
+    fn merge_configuration(&self, configuration: &Arc<Configuration>, now: Timestamp) -> Step {
+        let synced = configuration.synced;
+        if !synced.has_newer_configuration_than(self.configuration_synced) {
+            return self.unchanged();
+        }
+        let decision = configuration.apply_to(&self.incidents, now);
+        let updated = Self {
+            incidents: Arc::new(decision.state.clone()),
+            // If the time could go back, three servers might pass their copies around forever.
+            configuration_synced: SyncPoint { at: synced.at.max(self.configuration_synced.at), ..synced },
+            ..self.clone()
+        };
+        let mut step = updated.exchange_facts(decision, Vec::new(), now, INPUTS_ONLY);
+        step.changes.push(Change::Configuration(Arc::clone(configuration)));
+        step
     }
 
     fn merge_archived(&self, archived: &Arc<ArchivedIncidents>, now: Timestamp) -> Step {

@@ -40,7 +40,7 @@ pub fn merge(state: &State, change: &Change, archived: &[Incident], now: Timesta
         Change::Message(user, message) => merge_message(&mut draft, *user, message),
         Change::Consent(user, method, consent) => merge_consent(&mut draft, *user, *method, *consent),
         // Only `LocalState::merge` applies these.
-        Change::Action(_) | Change::Archived(_) => {}
+        Change::Action(_) | Change::Archived(_) | Change::Configuration(_) => {}
         Change::Reply(reply) => {
             if !state.conversations.replies_from(reply.result.user).any(|known| known == reply) {
                 draft.emit(Fact::AnswerDecided(Arc::clone(reply)));
@@ -262,7 +262,7 @@ fn resolve_if_no_alert_is_open(draft: &mut Draft, number: IncidentNumber) {
     }
 }
 
-fn merge_heartbeat(draft: &mut Draft, id: HeartbeatId, theirs: &HeartbeatState) {
+pub(super) fn merge_heartbeat(draft: &mut Draft, id: HeartbeatId, theirs: &HeartbeatState) {
     let progress =
         |beat: &HeartbeatState| (beat.last.as_ref().map(|ping| ping.at), beat.health == Health::Missed);
     let ours = draft.state.heartbeats.get(&id);
@@ -292,7 +292,7 @@ fn merge_message(draft: &mut Draft, user: UserId, theirs: &Arc<SentMessage>) {
     }
 }
 
-fn merge_consent(draft: &mut Draft, user: UserId, id: ContactMethodId, theirs: ConsentChange) {
+pub(super) fn merge_consent(draft: &mut Draft, user: UserId, id: ContactMethodId, theirs: ConsentChange) {
     let Some(ours) = draft.state.users.get(&user).and_then(|user| user.contact_method(id)) else { return };
     if ours.health.consent.is_none_or(|known| known.at < theirs.at) {
         let mut method = Box::new(ours.clone());

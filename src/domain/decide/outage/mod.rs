@@ -3,9 +3,10 @@
 //! afterward. See `docs/design/buffer.md`.
 //!
 //! Suggested reading order: `local`, `change`, `merge`, `reconcile` with `timelines`, `reopening`, `duplicates`, and
-//! `archived`.
+//! `catch_up` with `archived`.
 
 mod archived;
+mod catch_up;
 mod change;
 mod duplicates;
 mod local;
@@ -16,6 +17,7 @@ mod reopening;
 mod timelines;
 
 pub use self::archived::ArchivedIncidents;
+pub use self::catch_up::{Configuration, SyncPoint};
 pub use self::change::{Change, ChangeKey, IncidentCopy};
 pub use self::local::{LocalState, Step, check_operation, refers_to_unknown};
 pub use self::merge::merge;

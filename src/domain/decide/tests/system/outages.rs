@@ -1,6 +1,7 @@
 //! Tests of what the database has after servers have worked without it.
 
 mod archived;
+mod configuration;
 mod groups;
 mod properties;
 
@@ -13,7 +14,7 @@ use uuid::Uuid;
 use crate::command::stored_object::StoredObject;
 use crate::command::{IncidentChange, Operation, ServiceChange, StatusChange};
 use crate::decide::input::Input;
-use crate::decide::outage::{Change, ChangeKey, LocalState, check_operation, merge};
+use crate::decide::outage::{Change, ChangeKey, LocalState, SyncPoint, check_operation, merge};
 use crate::decide::tests::notifications::webhook_events::subscription;
 use crate::decide::tests::world::World;
 use crate::event::{Event, EventAction, Severity};
@@ -91,7 +92,8 @@ impl Outage {
         for step in script.split("; ") {
             self.world.now = self.world.now.plus(Duration::from_secs(10));
             match step.split(' ').collect::<Vec<_>>()[..] {
-                ["cut"] => self.cut_off(),
+                ["cut"] => self.cut_off(&["a", "b", "c"]),
+                ["cut", node] => self.cut_off(&[node]),
                 [node, "recover"] => self.recover(node),
                 [node, "tells", peer] => self.send_changes(node, peer),
                 [node, action] => self.act(node, action, "disk"),
@@ -101,11 +103,15 @@ impl Outage {
         }
     }
 
-    fn cut_off(&mut self) {
-        let known = LocalState::new(Arc::new(self.world.state.clone()), Arc::default());
+    fn cut_off(&mut self, nodes: &[&str]) {
+        let at = self.world.now;
+        let synced = SyncPoint { position: at.as_millis().unsigned_abs(), at };
+        let known = LocalState::new(Arc::new(self.world.state.clone()), Arc::default(), synced);
         for (node, random) in [("a", 1 << 20), ("b", 2 << 20), ("c", 3 << 20)] {
-            let state = known.detach(node, self.world.now, random);
-            self.servers.insert(node, Server { state, changes: BTreeMap::new(), events: Vec::new() });
+            if nodes.contains(&node) {
+                let state = known.detach(node, at, random);
+                self.servers.insert(node, Server { state, changes: BTreeMap::new(), events: Vec::new() });
+            }
         }
     }
 
@@ -180,6 +186,9 @@ impl Outage {
 
     fn send_changes(&mut self, from: &str, to: &str) {
         let mut changes = Vec::from_iter(self.servers[from].changes.values().cloned());
+        if let Some(peer) = self.servers.get(to) {
+            changes.extend(self.servers[from].state.missed_by(peer.state.synced));
+        }
         Change::sort(&mut changes);
         for change in &changes {
             let Some(server) = self.servers.get_mut(to) else {

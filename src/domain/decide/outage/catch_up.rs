@@ -1,0 +1,110 @@
+//! Brings a server up to date that lost the database earlier than its peer did.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use pd_base::mutants::{self, Mutant};
+use pd_base::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::merge::{merge_consent, merge_heartbeat};
+use super::{Change, LocalState, archived};
+use crate::decide::Decision;
+use crate::decide::draft::Draft;
+use crate::evolve::snapshot::{self, Record};
+use crate::id::UserId;
+use crate::incident::Incident;
+use crate::state::State;
+
+/// How far a state may lag behind the database, including the difference between two clocks.
+const LAG_MAX: Duration = Duration::from_secs(5);
+/// Servers that lose the database at the same moment notice it well within this time.
+const OUTDATED_AFTER: Duration = Duration::from_secs(30);
+
+/// How much a server had read when it lost the database.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct SyncPoint {
+    /// The number of journal entries, or 0 if the server has only its saved configuration.
+    pub position: u64,
+    pub at: Timestamp,
+}
+
+impl SyncPoint {
+    pub fn is_long_before(self, other: Self) -> bool {
+        other.at.since(self.at) > OUTDATED_AFTER
+    }
+
+    pub(super) fn has_newer_configuration_than(self, other: Self) -> bool {
+        match (self.position, other.position) {
+            (0, _) => other.is_long_before(self),
+            (_, 0) => !self.is_long_before(other),
+            (own, others) => own > others,
+        }
+    }
+}
+
+/// A server's copy of the users, services, schedules and other objects.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct Configuration {
+    pub(super) synced: SyncPoint,
+    last_resort: Option<UserId>,
+    pub records: Vec<Record>,
+}
+
+impl LocalState {
+    /// Returns what this state has from the database, and a peer's older state lacks.
+    pub fn missed_by(&self, peer: SyncPoint) -> Vec<Change> {
+        let mut missed = Vec::new();
+        if self.synced.has_newer_configuration_than(peer) {
+            missed.push(Change::Configuration(Arc::new(Configuration {
+                synced: self.synced,
+                last_resort: self.incidents.account.as_ref().map(|account| account.fallback_user),
+                records: snapshot::records(&self.incidents).filter(Record::is_configuration).collect(),
+            })));
+        }
+        if self.synced.position > peer.position && !mutants::is(Mutant::MissedIncidentsNotShared) {
+            let is_missed = |incident: &&Arc<Incident>| {
+                incident.updated_at.plus(LAG_MAX) >= peer.at || (peer.position == 0 && incident.is_open())
+            };
+            let incidents = self.incidents.incidents.values().filter(is_missed);
+            missed.extend(incidents.filter_map(|incident| self.copy_of(incident.number)));
+        }
+        missed
+    }
+}
+
+impl Configuration {
+    /// Replaces the configuration of a local state.
+    pub(super) fn apply_to(&self, old: &State, now: Timestamp) -> Decision {
+        let own = snapshot::records(old).filter(|record| !record.is_configuration());
+        let mut state = snapshot::restore(self.records.iter().cloned().chain(own));
+        state.outages.local = old.outages.local;
+        state.shift_timers.clone_from(&old.shift_timers);
+        if let Some((account, user)) = state.account.as_mut().zip(self.last_resort) {
+            account.fallback_user = user;
+        }
+        // A server that was down for long has discarded its tokens. That must not lock everyone out here too.
+        if state.tokens.is_empty() {
+            state.tokens.clone_from(&old.tokens);
+        }
+
+        let mut draft = Draft::new(&state, now);
+        // Deleting a service has resolved its incidents.
+        for incident in
+            old.incidents.values().filter(|incident| !state.services.contains_key(&incident.service))
+        {
+            archived::remove(&mut draft, incident);
+        }
+        for heartbeat in old.heartbeats.values() {
+            merge_heartbeat(&mut draft, heartbeat.id, &heartbeat.beat);
+        }
+        for user in old.users.values() {
+            for method in &user.contact_methods {
+                if let Some(consent) = method.health.consent {
+                    merge_consent(&mut draft, user.id, method.id, consent);
+                }
+            }
+        }
+        draft.finish()
+    }
+}
