@@ -3,19 +3,21 @@
 //! That server still has them as open, and no peer has the resolved versions to merge them with. They would page
 //! again, or absorb the next incident for the same alert.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::LocalState;
 use crate::access::actor::Agent;
 use crate::decide::draft::Draft;
 use crate::decide::notifications::{information, publish};
 use crate::decide::paging::{hold, page};
 use crate::decide::{Decision, events};
 use crate::event::EventExcerpt;
+use crate::event::source_order::CLOCK_SKEW_MAX;
 use crate::fact::Fact;
 use crate::id::IncidentNumber;
 use crate::incident::opening::Cause;
@@ -35,27 +37,32 @@ pub struct ArchivedIncidents {
     live: BTreeSet<IncidentNumber>,
     /// An incident with a reserved number may never have reached the database, unless it is in `merged`.
     reservations: Vec<Reservation>,
-    merged: BTreeSet<IncidentNumber>,
+    /// The incidents from recent outages, with the latest trigger that was merged.
+    merged: BTreeMap<IncidentNumber, Timestamp>,
 }
 
 impl ArchivedIncidents {
     /// `state` must come from the database. `cutoff` is the time of that state, less the retention period.
     pub fn of(state: &State, cutoff: Timestamp) -> Self {
         let old = state.incidents.values().filter(|incident| incident.created_at <= cutoff);
-        let merged = state.outages.triggers.values().map(|handled| handled.alert.number);
+        let mut merged = BTreeMap::new();
+        for handled in state.outages.triggers.values().filter(|handled| handled.first_at <= cutoff) {
+            let latest_at = merged.entry(handled.alert.number).or_default();
+            *latest_at = handled.latest_at.max(*latest_at);
+        }
         Self {
             highest: state.incidents_total,
             cutoff,
             live: old.map(|incident| incident.number).collect(),
             reservations: state.outages.reservations.values().copied().collect(),
-            merged: merged.filter(|number| state.outages.is_reserved(*number)).collect(),
+            merged,
         }
     }
 
     pub fn contains(&self, incident: &Incident) -> bool {
         let number = incident.number;
         let is_reserved = self.reservations.iter().any(|reserved| reserved.contains(number.get()));
-        let was_stored = number.get() <= self.highest && (!is_reserved || self.merged.contains(&number));
+        let was_stored = number.get() <= self.highest && (!is_reserved || self.merged.contains_key(&number));
         was_stored
             && incident.created_at <= self.cutoff
             && !self.live.contains(&number)
@@ -66,8 +73,10 @@ impl ArchivedIncidents {
         (self.highest, self.cutoff) > (other.highest, other.cutoff)
     }
 
-    /// Removes these incidents from a local state. An alert that has triggered since gets a new incident.
-    pub(super) fn remove_from(&self, state: &State, now: Timestamp) -> Decision {
+    /// Removes these incidents from a local state. A trigger that the database has not seen may have come after the
+    /// resolve, so it gets a new incident.
+    pub(super) fn remove_from(&self, local: &LocalState, now: Timestamp) -> Decision {
+        let state = &local.incidents;
         let outdated: Vec<_> = state.incidents.values().filter(|incident| self.contains(incident)).collect();
         let mut draft = Draft::new(state, now);
         for incident in &outdated {
@@ -76,8 +85,10 @@ impl ArchivedIncidents {
         // Everyone was told of the resolves long ago.
         let announced = draft.state.clone();
         for incident in outdated {
+            let merged_until = self.merged.get(&incident.number).copied().unwrap_or_default();
+            let seen_until = merged_until.max(local.synced.at.plus(CLOCK_SKEW_MAX));
             for alert in
-                incident.alerts.iter().filter(|alert| alert.is_open() && alert.latest_at > self.cutoff)
+                incident.alerts.iter().filter(|alert| alert.is_open() && alert.latest_at > seen_until)
             {
                 open_successor(&mut draft, incident, alert);
             }

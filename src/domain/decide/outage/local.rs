@@ -205,7 +205,7 @@ impl LocalState {
         if !archived.is_newer_than(&self.archived) {
             return self.unchanged();
         }
-        let decision = archived.remove_from(&self.incidents, now);
+        let decision = archived.remove_from(self, now);
         let mut step = self.exchange_facts(decision, Vec::new(), now, INPUTS_ONLY);
         step.state.archived = Arc::clone(archived);
         step.changes.push(Change::Archived(Arc::clone(archived)));

@@ -26,6 +26,7 @@ fn server_drops_only_the_incidents_that_were_archived() {
         ("db trigger; cut", "a ack", "#1 acknowledged"),
         ("cut; a trigger; b trigger other; b recover", "a ack", "#101 acknowledged"),
         ("db trigger; db ack; cut; db close", "a trigger", "#101 triggered"),
+        ("db trigger; db ack; cut; db close; a trigger", "a note", "#101 triggered"),
     ] {
         let mut outage = Outage::new();
         outage.run(before_archiving);
