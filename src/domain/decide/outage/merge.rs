@@ -14,11 +14,11 @@ use crate::decide::Decision;
 use crate::decide::draft::Draft;
 use crate::decide::events;
 use crate::decide::notifications::{information, publish};
-use crate::decide::paging::page;
+use crate::decide::paging::{hold, page};
 use crate::fact::Fact;
 use crate::id::{AlertPosition, ContactMethodId, HeartbeatId, IncidentNumber, UserId};
 use crate::incident::patch::IncidentPatch;
-use crate::incident::{Alert, Incident, LogEntry, PageId, PageState, ResolveReason};
+use crate::incident::{Alert, Hold, HoldReason, Incident, LogEntry, PageId, PageState, ResolveReason};
 use crate::notification::progress::{OpenPage, PageTransfer, ReplacedPages};
 use crate::notification::purpose::Purpose;
 use crate::notification::reply::conversation::{Delivery, MessageNote, SentMessage};
@@ -103,6 +103,7 @@ fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: &[Incident])
     }
     resolve_if_no_alert_is_open(draft, number);
     duplicates::settle(draft, &theirs, &result.added, &overlapping, archived);
+    release_if_window_changed(draft, number);
     page::decide(draft);
     information::decide(draft, &announced);
     publish::decide(draft, &announced);
@@ -259,6 +260,24 @@ fn resolve_if_no_alert_is_open(draft: &mut Draft, number: IncidentNumber) {
     let is_resolved = |alert: &Alert| alert.resolved_at.is_some();
     if !incident.alerts.is_empty() && incident.alerts.iter().all(is_resolved) {
         events::resolve(draft, number, Agent::Service(incident.service), ResolveReason::AlertsResolved);
+    }
+}
+
+/// The other side may have held the incident for a maintenance window that someone has since ended or changed.
+fn release_if_window_changed(draft: &mut Draft, number: IncidentNumber) {
+    let Some(incident) = draft.open_incident(number) else { return };
+    let Some(Hold { reason: HoldReason::Maintenance(id), until: Some(until) }) = incident.hold else {
+        return;
+    };
+    let is_unchanged = draft
+        .state
+        .windows
+        .get(&id)
+        .is_some_and(|window| window.end == until && window.covers(incident.service));
+    // Timers have been frozen here, so a recurring window may not have moved to its current occurrence yet.
+    let mut due_timers = draft.state.window_timers.iter().take_while(|(at, _)| *at <= draft.now);
+    if until > draft.now && !is_unchanged && !due_timers.any(|(_, window)| *window == id) {
+        hold::end(draft, number);
     }
 }
 

@@ -2,6 +2,8 @@
 
 use super::Outage;
 use crate::command::{Operation, ServiceChange};
+use crate::decide::tests::script_steps::set_up;
+use crate::event::rule::RuleScope;
 
 #[test]
 fn servers_agree_on_the_later_configuration() {
@@ -20,4 +22,32 @@ fn server_stops_paging_for_a_service_that_was_deleted() {
     outage.world.accepts(None, Operation::DeleteService { id: outage.world.service });
     outage.run("cut b; b tells a");
     assert!(outage.servers["a"].state.incidents.incidents.is_empty());
+}
+
+#[test]
+fn held_alert_pages_if_its_window_was_ended_meanwhile() {
+    for is_ended in [false, true] {
+        let mut outage = Outage::new();
+        set_up(&mut outage.world, "window", "1s 120m");
+        outage.run("cut a; a trigger");
+        if is_ended {
+            set_up(&mut outage.world, "end-window", "");
+        }
+        outage.run("a recover");
+        assert_eq!(outage.pages_in_recovery, usize::from(is_ended));
+    }
+}
+
+#[test]
+fn suppressed_alert_pages_if_its_rule_was_removed_meanwhile() {
+    for is_removed in [false, true] {
+        let mut outage = Outage::new();
+        set_up(&mut outage.world, "global", "quiet then suppress");
+        outage.run("cut a");
+        if is_removed {
+            outage.world.accepts(None, Operation::SetRules { scope: RuleScope::Global, rules: Vec::new() });
+        }
+        outage.run("a trigger; a recover");
+        assert_eq!(outage.pages_in_recovery, usize::from(is_removed));
+    }
 }
