@@ -15,6 +15,7 @@ use crate::decide::events::rule_commands;
 use crate::decide::incidents::{incident, merge, notes, rating, responders, snooze, status_update, undo};
 use crate::decide::notifications::{forward, publish, reply};
 use crate::decide::on_call::{calendar, cover, feed, override_actions, policy, rotation, schedule, time_off};
+use crate::decide::outage::delayed_commands;
 use crate::decide::services::{dependency, heartbeat, integration, maintenance, service};
 use crate::decide::system::bootstrap;
 use crate::decide::users::{contact_method, device, notification_rule, offboarding, preferences, team, user};
@@ -37,11 +38,14 @@ pub(super) fn decide(draft: &mut Draft, command: &Command) {
     // Emit the pending repeat counts first, so that rolling back a rejected command does not discard them.
     draft.flush();
     let checkpoint = draft.savepoint();
+    draft.written_at = delayed_commands::written_at(draft, command);
     let outcome = execute(draft, command).and_then(|output| {
+        delayed_commands::check_since(draft, &checkpoint, command)?;
         administrators::check_since(draft, &checkpoint, command.actor)?;
         credentials::check_since(draft, &checkpoint, command.actor)?;
         object::check_references(draft, &checkpoint).map(|()| output)
     });
+    draft.written_at = draft.now;
     let result = match outcome {
         Ok(CommandOutput::Changed) if !draft.changed_since(&checkpoint) => {
             CommandResult::Done(CommandOutput::Unchanged)

@@ -22,6 +22,8 @@ use crate::system::budget::{Budget, Metered};
 
 pub(crate) struct Draft {
     pub(super) now: Timestamp,
+    /// When the current command's text was written. This is `now`, unless a database outage has delayed the command.
+    pub(super) written_at: Timestamp,
     pub(super) state: State,
     pub(super) budget: Budget,
     facts: Vec<Fact>,
@@ -62,6 +64,7 @@ impl Draft {
     pub(super) fn new(state: &State, now: Timestamp) -> Self {
         let mut draft = Self {
             now,
+            written_at: now,
             state: state.clone(),
             budget: Budget::FULL,
             facts: Vec::new(),
@@ -106,6 +109,10 @@ impl Draft {
     /// Returns the facts emitted so far.
     pub(super) fn facts(&self) -> &[Fact] {
         &self.facts
+    }
+
+    pub(super) fn facts_since(&self, checkpoint: &Savepoint) -> &[Fact] {
+        &self.facts[checkpoint.facts..]
     }
 
     /// Records a fact and applies it to the state. If the fact causes events to be forwarded, those events are

@@ -248,7 +248,7 @@ fn change_status(draft: &mut Draft, by: Agent, change: &IncidentChange) {
         Some(StatusChange::Acknowledged) => acknowledgement::acknowledge(draft, number, by),
         Some(StatusChange::Resolved) => {
             if let Some(content) = change.resolution.clone().filter(|text| !text.trim().is_empty()) {
-                draft.emit(Fact::NoteAdded { number, by, content, at: draft.now });
+                draft.emit(Fact::NoteAdded { number, by, content, at: draft.written_at });
             }
             events::resolve(draft, number, by, ResolveReason::Requested);
         }

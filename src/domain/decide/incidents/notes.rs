@@ -42,7 +42,7 @@ pub(crate) fn add_note(
     });
     errors.into_invalid()?;
     let index = incident.log_entries_total();
-    draft.emit(Fact::NoteAdded { number, by, content: content.clone(), at: draft.now });
+    draft.emit(Fact::NoteAdded { number, by, content: content.clone(), at: draft.written_at });
     Ok(CommandOutput::Note(number, index))
 }
 
@@ -145,7 +145,7 @@ pub(crate) fn add_link(
     let index = incident.log_entries_total();
     let href = href.clone();
     let text = text.clone();
-    draft.emit(Fact::LinkAdded { number, by, href, text, at: draft.now });
+    draft.emit(Fact::LinkAdded { number, by, href, text, at: draft.written_at });
     Ok(CommandOutput::Entry(number, index))
 }
 

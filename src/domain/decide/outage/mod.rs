@@ -8,6 +8,7 @@
 mod archived;
 mod catch_up;
 mod change;
+pub(super) mod delayed_commands;
 mod duplicates;
 mod local;
 mod merge;

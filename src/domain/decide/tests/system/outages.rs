@@ -2,6 +2,7 @@
 
 mod archived;
 mod configuration;
+mod delayed_commands;
 mod groups;
 mod properties;
 
