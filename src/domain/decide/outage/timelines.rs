@@ -13,6 +13,8 @@ use crate::incident::{LogEntry, LogEntryKind as Kind, ResolveReason, Unacknowled
 /// If each side has the same note within this time, a client has retried one request through another server.
 /// Both sides also find the same duplicates when they reconnect.
 const RETRY_WITHIN: Duration = Duration::from_mins(2);
+/// Servers that overrule the same resolve do so within this time. A flapping alert can reopen again soon after.
+const SAME_REOPENING_WITHIN: Duration = Duration::from_secs(3);
 
 /// Rewrites their timeline in our terms: with our alert indexes, and with our version of each note, link and merge.
 pub(super) fn align(theirs: &[LogEntry], alert_indexes: &[Option<u32>], ours: &[LogEntry]) -> Vec<LogEntry> {
@@ -36,15 +38,15 @@ pub(super) fn align(theirs: &[LogEntry], alert_indexes: &[Option<u32>], ours: &[
 
 /// Whether the entry can be edited, or be written by both sides for one cause.
 fn may_have_versions(entry: &LogEntry) -> bool {
-    match entry.what {
+    matches!(
+        entry.what,
         Kind::Annotated { .. }
-        | Kind::Linked { .. }
-        | Kind::StatusUpdated { .. }
-        | Kind::MergedFrom { .. }
-        | Kind::Resolved { reason: ResolveReason::Merged { .. } } => true,
-        Kind::Reopened { .. } => matches!(entry.agent, Agent::Service(_)),
-        _ => false,
-    }
+            | Kind::Linked { .. }
+            | Kind::StatusUpdated { .. }
+            | Kind::MergedFrom { .. }
+            | Kind::Resolved { reason: ResolveReason::Merged { .. } }
+            | Kind::Reopened { .. }
+    )
 }
 
 /// Whether our entry is their entry after an edit, or comes from the same request.
@@ -54,8 +56,10 @@ fn is_version_of(ours: &LogEntry, theirs: &LogEntry) -> bool {
         ours.what,
         Kind::Annotated { edited: Some(_), .. } | Kind::NoteDeleted { .. } | Kind::LinkRemoved { .. }
     );
+    let is_new_trigger = matches!((&ours.what, ours.agent), (Kind::Reopened { .. }, Agent::Integration(_)));
+    let distance_max = if is_new_trigger { SAME_REOPENING_WITHIN } else { RETRY_WITHIN };
     ours.agent == theirs.agent
-        && ((is_edited && distance.is_zero()) || (ours.what == theirs.what && distance < RETRY_WITHIN))
+        && ((is_edited && distance.is_zero()) || (ours.what == theirs.what && distance < distance_max))
 }
 
 /// Returns the entries of `timeline` that `other` has never had. Counts of repeated triggers are ignored.

@@ -90,6 +90,18 @@ fn group_that_both_sides_reopen_has_one_notice() {
 }
 
 #[test]
+fn resolve_that_two_servers_overrule_has_one_notice() {
+    let mut outage = Outage::new();
+    outage.run("db trigger; cut; a close; b trigger; b ack; b tells c; a tells b");
+    let closed = outage.servers["a"].state.copy_of(IncidentNumber::new(1)).unwrap();
+    let now = outage.world.now.plus(Duration::from_secs(1));
+    let reopened_by_c = outage.servers["c"].state.merge(&closed, now).changes.pop().unwrap();
+    let merged = outage.servers["b"].state.merge(&reopened_by_c, now).state;
+    let notices = merged.notify.pages.values().filter(|page| matches!(page.purpose, Purpose::Notice(_)));
+    assert_eq!(notices.count(), 1);
+}
+
+#[test]
 fn trigger_is_not_lost_in_a_grouped_alert_that_another_server_has_moved() {
     let mut outage = Outage::new();
     outage.group_alerts();
