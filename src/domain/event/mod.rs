@@ -106,6 +106,10 @@ impl DedupKey {
         Self::new(format!("{}{id}", Self::HEARTBEAT_PREFIX))
     }
 
+    pub(crate) fn heartbeat(&self) -> Option<HeartbeatId> {
+        self.0.strip_prefix(Self::HEARTBEAT_PREFIX)?.parse().ok()
+    }
+
     pub fn is_for_heartbeat(&self) -> bool {
         self.0.starts_with(Self::HEARTBEAT_PREFIX)
     }

@@ -15,6 +15,7 @@ use crate::decide::draft::Draft;
 use crate::decide::events;
 use crate::decide::notifications::{information, publish};
 use crate::decide::paging::{hold, page};
+use crate::event::DedupKey;
 use crate::fact::Fact;
 use crate::id::{AlertPosition, ContactMethodId, HeartbeatId, IncidentNumber, UserId};
 use crate::incident::patch::IncidentPatch;
@@ -102,6 +103,7 @@ fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: &[Incident])
         publish::repeat_status(draft, number);
     }
     resolve_if_no_alert_is_open(draft, number);
+    resolve_if_heartbeat_deleted(draft, number);
     duplicates::settle(draft, &theirs, &result.added, &overlapping, archived);
     release_if_window_changed(draft, number);
     page::decide(draft);
@@ -260,6 +262,19 @@ fn resolve_if_no_alert_is_open(draft: &mut Draft, number: IncidentNumber) {
     let is_resolved = |alert: &Alert| alert.resolved_at.is_some();
     if !incident.alerts.is_empty() && incident.alerts.iter().all(is_resolved) {
         events::resolve(draft, number, Agent::Service(incident.service), ResolveReason::AlertsResolved);
+    }
+}
+
+/// No ping could ever resolve such an incident. Only the database can tell, because a peer may lack a new heartbeat.
+fn resolve_if_heartbeat_deleted(draft: &mut Draft, number: IncidentNumber) {
+    let Some(incident) = draft.open_incident(number).filter(|_| !draft.state.outages.is_local()) else {
+        return;
+    };
+    let by = Agent::Service(incident.service);
+    let is_opened_by_service = incident.timeline.first().is_some_and(|entry| entry.agent == by);
+    let heartbeat = incident.incident_key.as_ref().and_then(DedupKey::heartbeat);
+    if is_opened_by_service && heartbeat.is_some_and(|id| !draft.state.heartbeats.contains_key(&id)) {
+        events::resolve(draft, number, by, ResolveReason::Requested);
     }
 }
 

@@ -2,8 +2,12 @@
 
 use super::Outage;
 use crate::command::{Operation, ServiceChange};
-use crate::decide::tests::script_steps::set_up;
+use crate::decide::input::Input;
+use crate::decide::outage::merge;
+use crate::decide::tests::script_steps::{key_of, set_up};
+use crate::event::EventAddress;
 use crate::event::rule::RuleScope;
+use crate::service::heartbeat::{Ping, PingKind};
 
 #[test]
 fn servers_agree_on_the_later_configuration() {
@@ -49,5 +53,25 @@ fn suppressed_alert_pages_if_its_rule_was_removed_meanwhile() {
         }
         outage.run("a trigger; a recover");
         assert_eq!(outage.pages_in_recovery, usize::from(is_removed));
+    }
+}
+
+#[test]
+fn incident_of_a_deleted_heartbeat_is_resolved() {
+    for (is_deleted, expected) in [(false, "#101 level 1 x0"), (true, "#101 resolved x0")] {
+        let mut outage = Outage::new();
+        set_up(&mut outage.world, "heartbeat", "backup 60m 5m");
+        outage.run("cut a");
+        let world = &mut outage.world;
+        if is_deleted {
+            let id = *world.state.heartbeats.keys().next().unwrap();
+            world.accepts(None, Operation::DeleteHeartbeat { id });
+        }
+        let address = EventAddress { intake: world.id(), seq: 0, index: 0 };
+        let ping = Ping { key: key_of("backup"), kind: PingKind::Fail, at: world.now, address, detail: None };
+        for change in outage.servers["a"].state.decide(&[Input::Ping(ping)], &[], world.now, true).changes {
+            world.state = merge(&world.state, &change, &[], world.now).state;
+        }
+        assert_eq!(outage.incidents(), expected);
     }
 }
