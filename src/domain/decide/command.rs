@@ -11,6 +11,7 @@ use crate::access::actor::Actor;
 use crate::command::{Command, CommandOutput, CommandResult, Operation, Rejection, min_format};
 use crate::decide::access::{administrators, credentials, secrets, sign_in, token};
 use crate::decide::configuration::{audit, configure, object, tag};
+use crate::decide::events::replay;
 use crate::decide::events::rule_commands;
 use crate::decide::incidents::{incident, merge, notes, rating, responders, snooze, status_update, undo};
 use crate::decide::notifications::{forward, publish, reply};
@@ -53,6 +54,7 @@ pub(super) fn decide(draft: &mut Draft, command: &Command) {
         Ok(output) => {
             draft.merge_team_facts(&checkpoint);
             history::keep_past(draft, &checkpoint);
+            replay::keep_replaced_rules(draft, &checkpoint);
             handover::recheck(draft, &checkpoint);
             moved_shifts::notify(draft, checkpoint.state(), command);
             audit::record(draft, &checkpoint, command);

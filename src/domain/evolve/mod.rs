@@ -189,6 +189,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         Fact::IncidentPatched(ref patch) => outage::patch_incident(state, patch),
         Fact::PagesTransferred(ref transfer) => outage::count_pages(state, transfer),
         Fact::TriggersHandled(ref handled) => outage::remember_triggers(state, handled),
+        Fact::RuleVersionsKept { ref scopes, until } => state.keep_rule_versions(scopes, until),
         Fact::TriggerReplayed { alert, address, accepted_at } => {
             outage::replay_trigger(state, alert, address, accepted_at)
         }

@@ -43,7 +43,7 @@ use crate::state::{Account, CommandRecord, Intake, Quarantined, State};
 use crate::system::activity::Disruption;
 use crate::system::audit::Change;
 use crate::system::clock_step::ClockCorrection;
-use crate::system::outage::{HandledTriggers, Reservation};
+use crate::system::outage::{HandledTriggers, Reservation, RuleVersion};
 use crate::user::User;
 use crate::user::subscription::WeeklyReport;
 use crate::user::team::Team;
@@ -159,6 +159,8 @@ pub enum Record {
     Reservation(Arc<str>, Reservation),
     /// Since format 8.
     HandledTriggers(HandledTriggers),
+    /// These records are written oldest first. Since format 8.
+    RuleVersion(RuleVersion),
 }
 
 impl Record {
@@ -272,6 +274,7 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
             state.outages.reservations.iter().map(|(node, own)| Record::Reservation(Arc::clone(node), *own)),
         )
         .chain(state.outages.triggers.values().cloned().map(Record::HandledTriggers))
+        .chain(state.outages.rule_versions.iter().cloned().map(Record::RuleVersion))
 }
 
 /// Returns only the records needed to accept an event, decide whom it pages, and check an API token.
@@ -353,6 +356,7 @@ fn insert_record(state: &mut State, record: Record) {
         Record::ClockCorrection(correction) => state.clock_correction = Some(correction),
         Record::Reservation(node, reservation) => _ = state.outages.reservations.insert(node, reservation),
         Record::HandledTriggers(handled) => state.outages.insert_triggers(handled),
+        Record::RuleVersion(version) => state.outages.rule_versions.push_back(version),
         Record::RetryPace(policy, pace) => _ = state.retry_paces.insert(policy, pace),
         Record::LinksRevoked(at) => state.links_revoked_at = at,
         Record::Account(account) => state.account = Some(account),

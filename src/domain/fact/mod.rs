@@ -310,6 +310,11 @@ pub enum Fact {
     PagesTransferred(Box<PageTransfer>),
     /// A server processed an alert's triggers during a database outage. Since format 8.
     TriggersHandled(Box<HandledTriggers>),
+    /// The rules of these scopes are about to change, and are kept for buffered events. Since format 8.
+    RuleVersionsKept {
+        scopes: Vec<RuleScope>,
+        until: Timestamp,
+    },
     /// One of the triggers in `TriggersHandled` has reached the database. Since format 8.
     TriggerReplayed {
         alert: AlertPosition,

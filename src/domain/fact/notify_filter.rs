@@ -82,6 +82,7 @@ impl FactName {
             | Self::NumbersReserved
             | Self::IncidentPatched
             | Self::TriggersHandled
+            | Self::RuleVersionsKept
             | Self::TriggerReplayed
             | Self::HeartbeatMerged
             | Self::AlertResolved

@@ -1,5 +1,6 @@
 //! The configuration and all unarchived incidents, as a single value that is cheap to clone.
 
+mod rule_history;
 pub mod subscribers;
 pub mod tables;
 

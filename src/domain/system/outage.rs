@@ -3,11 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use imbl::OrdMap;
+use imbl::{OrdMap, Vector};
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::event::DedupKey;
+use crate::event::orchestration::Orchestration;
+use crate::event::rule::{Rule, RuleScope};
 use crate::id::{AlertPosition, IncidentNumber, IntegrationId};
 
 /// How long [`Outages::triggers`] is kept after the latest merge.
@@ -20,6 +22,8 @@ pub struct Outages {
     /// How many numbers below the highest one belong to no incident.
     pub skipped_numbers: u64,
     pub triggers: OrdMap<(IntegrationId, DedupKey, IncidentNumber, u32), HandledTriggers>,
+    /// Oldest first.
+    pub(crate) rule_versions: Vector<RuleVersion>,
     /// The latest [`HandledTriggers::merged_at`].
     merged_at: Timestamp,
     /// The numbers for new incidents. Set only in a server's local state during an outage, and never stored.
@@ -57,6 +61,16 @@ pub struct HandledTriggers {
     /// How many of the triggers that the alert has counted are still to be replayed.
     pub pending: u64,
     pub merged_at: Timestamp,
+}
+
+/// What decided a scope's events until someone changed it.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct RuleVersion {
+    pub(crate) scope: RuleScope,
+    pub(crate) until: Timestamp,
+    pub(crate) rules: Option<Arc<Vec<Rule>>>,
+    pub(crate) orchestration: Option<Arc<Orchestration>>,
+    pub(crate) is_service_disabled: bool,
 }
 
 impl Outages {

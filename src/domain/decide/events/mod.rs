@@ -122,7 +122,7 @@ fn route(
         return result.map(|_| alert).map_err(|rejection| rejection.to_string().into());
     }
     // A disabled service opens no new incidents, but events still apply to its open alerts.
-    if evaluated.service.disabled && alert.is_none() {
+    if alert.is_none() && draft.state.is_disabled_for(&evaluated.service, event) {
         draft.leave_unapplied(integration, event, Reason::ServiceDisabled);
         return Err("The service is disabled".into());
     }

@@ -50,7 +50,7 @@ pub(super) fn evaluate(
     let ids = event.options.iter().flat_map(|event_options| &event_options.services);
     let services: Vec<_> = ids
         .filter_map(|id| draft.state.services.get(id))
-        .filter(|named_service| !named_service.disabled)
+        .filter(|named_service| !draft.state.is_disabled_for(named_service, event))
         .cloned()
         .collect();
     let mut lead = rules::evaluate(draft, services.first().unwrap_or(own), integration, event, trace);
@@ -58,15 +58,17 @@ pub(super) fn evaluate(
     if services.is_empty() {
         return lead;
     }
-    let pages = |result: &RulesResult| {
-        result.dropped_by.is_none() && result.paging != PagingDecision::Suppress && !result.service.disabled
+    let pages = |draft: &Draft, result: &RulesResult| {
+        result.dropped_by.is_none()
+            && result.paging != PagingDecision::Suppress
+            && !draft.state.is_disabled_for(&result.service, event)
     };
-    let mut policies = Vec::from_iter(pages(&lead).then_some(lead.service.escalation_policy));
+    let mut policies = Vec::from_iter(pages(draft, &lead).then_some(lead.service.escalation_policy));
     for service in &services[1..] {
         let result = rules::evaluate(draft, service, integration, event, None);
-        if pages(&result) {
+        if pages(draft, &result) {
             policies.push(result.service.escalation_policy);
-            if !pages(&lead) {
+            if !pages(draft, &lead) {
                 lead = result;
             }
         }

@@ -7,7 +7,7 @@ use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
 use crate::access::actor::Agent;
-use crate::decide::draft::Draft;
+use crate::decide::draft::{Draft, Savepoint};
 use crate::decide::incidents::acknowledgement;
 use crate::decide::paging::escalation;
 use crate::event::source_order::CLOCK_SKEW_MAX;
@@ -21,6 +21,17 @@ use crate::system::outage::HandledTriggers;
 /// An alert that was buffered for longer than this may well have been resolved since.
 const OLD_AFTER: Duration = Duration::from_secs(15);
 const WAIT_FOR_RESOLVE: Duration = Duration::from_secs(10);
+
+/// Keeps the rules that a command has replaced, because some server may still have events from their time.
+pub(crate) fn keep_replaced_rules(draft: &mut Draft, before: &Savepoint) {
+    if !before.state().outages.can_diverge() {
+        return;
+    }
+    let scopes = Vec::from_iter(draft.state.changed_rule_scopes(before.state()));
+    if !scopes.is_empty() {
+        draft.emit_first(before, Fact::RuleVersionsKept { scopes, until: draft.now });
+    }
+}
 
 /// Checks whether an event has already taken effect during a database outage. If so, records that it has arrived,
 /// and returns its alert.

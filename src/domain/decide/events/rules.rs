@@ -143,7 +143,7 @@ pub(super) fn evaluate(
             evaluate_orchestration(&draft.state, &mut evaluated, event, &mut trace);
         }
         let scope = if global { RuleScope::Global } else { RuleScope::Service(evaluated.service.id) };
-        let Some(rules) = draft.state.rules.get(&scope).cloned() else { continue };
+        let Some(rules) = draft.state.rules_for(scope, event) else { continue };
         evaluated
             .fields
             .get_or_insert_with(|| event_fields(service, integration, &event.dedup_key, &event.body.0));
@@ -162,8 +162,7 @@ fn evaluate_orchestration(
     trace: &mut Option<&mut Vec<RuleStep>>,
 ) {
     let service = Arc::clone(&evaluated.service);
-    let Some(orchestration) = service.orchestration.as_ref().filter(|_| !service.orchestration_disabled)
-    else {
+    let Some(orchestration) = state.orchestration_for(&service, event) else {
         return;
     };
     // Parse the body, unless a global rule has already done so.

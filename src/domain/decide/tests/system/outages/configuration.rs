@@ -75,3 +75,28 @@ fn incident_of_a_deleted_heartbeat_is_resolved() {
         assert_eq!(outage.incidents(), expected);
     }
 }
+
+#[test]
+fn replay_uses_the_settings_from_when_the_event_arrived() {
+    let set_silence = |outage: &mut Outage, kind: &str, is_on: bool| match (kind, is_on) {
+        ("disable", _) => {
+            outage.change_service(ServiceChange { disabled: Some(is_on), ..ServiceChange::default() })
+        }
+        (action, true) => set_up(&mut outage.world, "global", &format!("quiet then {action}")),
+        (_, false) => {
+            outage.world.accepts(None, Operation::SetRules { scope: RuleScope::Global, rules: Vec::new() })
+        }
+    };
+    for kind in ["disable", "drop", "suppress"] {
+        for was_silenced in [false, true] {
+            let mut outage = Outage::new();
+            set_silence(&mut outage, kind, was_silenced);
+            outage.run("cut a; a trigger; db timeout");
+            // The server has crashed before processing the event.
+            outage.servers.get_mut("a").unwrap().changes.clear();
+            set_silence(&mut outage, kind, !was_silenced);
+            outage.run("a recover");
+            assert_eq!(outage.pages_in_recovery, usize::from(!was_silenced), "{kind}");
+        }
+    }
+}
