@@ -87,10 +87,7 @@ fn route(
     if update.is_none()
         && let Some(alert) = replay::skip_if_handled(draft, integration, &evaluated.dedup_key, event)
     {
-        // The server that handled the trigger may have had outdated rules.
-        if event.action == EventAction::Trigger {
-            release_suppressed(draft, alert.number, &evaluated);
-        }
+        replay::correct_outdated_rules(draft, alert, event, &mut evaluated);
         return Ok(alert);
     }
     evaluated.priority = evaluated.priority.or(options.and_then(|options| options.priority));

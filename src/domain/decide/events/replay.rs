@@ -6,16 +6,21 @@ use std::time::Duration;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
+use super::apply_severity;
+use super::holds::{own_hold, release_suppressed};
+use super::rules::RulesResult;
 use crate::access::actor::Agent;
 use crate::decide::draft::{Draft, Savepoint};
 use crate::decide::incidents::acknowledgement;
-use crate::decide::paging::escalation;
+use crate::decide::paging::{escalation, hold};
 use crate::event::source_order::CLOCK_SKEW_MAX;
 use crate::event::unapplied::Reason;
 use crate::event::{DedupKey, Event, EventAction};
 use crate::fact::{Close, Fact};
 use crate::id::{AlertPosition, IncidentNumber, IntegrationId};
-use crate::incident::{EscalateReason, Incident, LogEntryKind, Status, UnacknowledgeReason};
+use crate::incident::{
+    EscalateReason, HoldReason, Incident, LogEntryKind, ReleaseReason, Status, UnacknowledgeReason,
+};
 use crate::system::outage::HandledTriggers;
 
 /// An alert that was buffered for longer than this may well have been resolved since.
@@ -70,6 +75,30 @@ pub(super) fn skip_if_handled(
         draft.leave_unapplied(integration, event, Reason::Outdated);
     }
     Some(alert)
+}
+
+/// The server that handled a trigger may have had outdated rules. Pages if the right ones would have been louder.
+pub(super) fn correct_outdated_rules(
+    draft: &mut Draft,
+    position: AlertPosition,
+    event: &Event,
+    evaluated: &mut RulesResult,
+) {
+    let Some((incident, alert)) = draft.state.alert(position) else { return };
+    if event.action != EventAction::Trigger || !alert.is_open() {
+        return;
+    }
+    let AlertPosition { number, index } = position;
+    // Only an alert's first trigger decides how long it is paused.
+    let has_caused_pause = alert.created_at == event.accepted_at
+        && incident.hold.as_ref().is_some_and(|hold| hold.reason == HoldReason::Paused);
+    apply_severity(draft, number, index, alert.integration, evaluated);
+    release_suppressed(draft, number, evaluated);
+    if has_caused_pause {
+        let service = Arc::clone(&evaluated.service);
+        let correct_hold = own_hold(draft, &service, event, evaluated);
+        hold::shorten(draft, number, correct_hold, ReleaseReason::StillFiring);
+    }
 }
 
 /// Whether a replayed acknowledge or resolve event has had its effect, which something later may have ended.

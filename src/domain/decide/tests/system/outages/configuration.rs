@@ -43,16 +43,21 @@ fn held_alert_pages_if_its_window_was_ended_meanwhile() {
 }
 
 #[test]
-fn suppressed_alert_pages_if_its_rule_was_removed_meanwhile() {
-    for is_removed in [false, true] {
-        let mut outage = Outage::new();
-        set_up(&mut outage.world, "global", "quiet then suppress");
-        outage.run("cut a");
-        if is_removed {
-            outage.world.accepts(None, Operation::SetRules { scope: RuleScope::Global, rules: Vec::new() });
+fn quiet_alert_pages_if_its_rule_was_removed_meanwhile() {
+    for action in ["suppress", "pause 60m", "severity info"] {
+        for is_removed in [false, true] {
+            let mut outage = Outage::new();
+            outage.follow_severity();
+            set_up(&mut outage.world, "global", &format!("quiet then {action}"));
+            outage.run("cut a");
+            if is_removed {
+                outage
+                    .world
+                    .accepts(None, Operation::SetRules { scope: RuleScope::Global, rules: Vec::new() });
+            }
+            outage.run("a trigger; a recover");
+            assert_eq!(outage.pages_in_recovery, usize::from(is_removed), "{action}");
         }
-        outage.run("a trigger; a recover");
-        assert_eq!(outage.pages_in_recovery, usize::from(is_removed));
     }
 }
 
