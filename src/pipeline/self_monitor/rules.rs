@@ -80,6 +80,8 @@ pub struct HealthSample {
     pub failing: Option<String>,
     /// Whether the outage buffer accepts events while the store is down.
     pub can_buffer: bool,
+    /// Whether the stages are frozen, and their work is being done without the database.
+    pub are_stages_frozen: bool,
     /// Why the server cannot page, as `/health` reports it.
     pub not_ready: Option<String>,
     /// Why the server cannot page. Set only if the cause requires an operator to fix it.
@@ -164,6 +166,7 @@ pub(crate) struct ProblemTracker {
     next_event_at: BTreeMap<String, Duration>,
     providers: BTreeMap<Channel, Provider>,
     peers: PeerCheck,
+    last_frozen_at: Option<Duration>,
 }
 
 impl ProblemTracker {
@@ -175,6 +178,7 @@ impl ProblemTracker {
             next_event_at: BTreeMap::new(),
             providers: BTreeMap::new(),
             peers: PeerCheck::default(),
+            last_frozen_at: None,
         }
     }
 
@@ -260,10 +264,15 @@ impl ProblemTracker {
         last_triggered: &dyn Fn(&str) -> Option<Timestamp>,
     ) -> Vec<Reading> {
         let bounds = self.bounds;
+        if sample.are_stages_frozen {
+            self.last_frozen_at = Some(now);
+        }
+        // Work from during an outage looks overdue after recovery, although it was done on time.
+        let age_max = self.last_frozen_at.map_or(Duration::MAX, |at| now.saturating_sub(at));
         let mut readings: Vec<_> = sample
             .stages
             .iter()
-            .map(|(stage, age)| overdue_stage(stage, *age, bounds.overdue_after))
+            .map(|(stage, age)| overdue_stage(stage, age_max.min(*age), bounds.overdue_after))
             .collect();
         for (channel, accepted, failed) in &sample.providers {
             let key = provider_key(*channel);

@@ -258,6 +258,7 @@ impl MonitorHost for LocalMonitorHost {
             disabled_subscribers: disabled.take(SUBSCRIBERS_MAX).map(label).collect(),
             failing: self.sources.store_problem(),
             can_buffer: self.sources.can_buffer(),
+            are_stages_frozen: self.sources.buffer.as_ref().is_some_and(|buffer| buffer.local().is_some()),
             not_ready: self.sources.health().why_not.pop(),
             permanent_problem: self.sources.permanent_problem(),
             delivery_problem: self.sources.delivery_problem(),

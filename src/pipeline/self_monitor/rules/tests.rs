@@ -72,6 +72,13 @@ fn stage_lag_keeps_one_incident_open_until_stage_catches_up() {
 }
 
 #[test]
+fn stage_lag_counts_from_the_end_of_a_buffered_outage() {
+    let mut sim = Simulation::new(1);
+    sim.run(200, |_, now| HealthSample { are_stages_frozen: now <= 100, ..behind(now) });
+    assert_eq!(sim.history, ["165: pd/late/incidents opens"]);
+}
+
+#[test]
 fn incident_resolves_after_clock_is_set_back() {
     let mut sim = Simulation::new(1);
     sim.run(100, |_, _| behind(60));
