@@ -177,8 +177,9 @@ impl Recovery {
 
 /// Whether the incident, or a duplicate of it, may have been resolved and archived while this server was cut off.
 fn may_be_archived(deps: &Deps, state: &State, incident: &Incident) -> bool {
-    !state.incidents.contains_key(&incident.number)
-        && deps.env.clock.now().since(incident.created_at) > deps.archive_after / 2
+    let is_old = deps.env.clock.now().since(incident.created_at) > deps.archive_after / 2;
+    // An incident without a reserved number has been in the database, whatever a wrong clock says about its age.
+    !state.incidents.contains_key(&incident.number) && (is_old || !state.outages.is_reserved(incident.number))
 }
 
 async fn find_archived(deps: &Deps, state: &State, incident: &Incident) -> Result<Option<Incident>, Error> {
