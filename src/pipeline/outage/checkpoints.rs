@@ -25,8 +25,7 @@ const RENEW_AFTER: Duration = Duration::from_mins(1);
 
 #[derive(Serialize, Deserialize)]
 struct StoredBase {
-    since: Timestamp,
-    position: u64,
+    synced: SyncPoint,
     incidents: Vec<Record>,
     notify: Vec<notify::snapshot::Record>,
 }
@@ -63,7 +62,7 @@ impl Checkpoints {
 
     pub(super) async fn load(&self, now: Timestamp) -> Result<Option<Saved>, Error> {
         let Some(blob) = self.base.load().await?.pop() else { return Ok(None) };
-        let StoredBase { since, position, incidents, notify } = parse(&blob)?;
+        let StoredBase { synced, incidents, notify } = parse(&blob)?;
         let checkpoints = self.changes.load().await?;
         let saved_at = checkpoints.last().unwrap_or(&blob).saved_at;
         let mut changes = ChangeLog::default();
@@ -80,7 +79,7 @@ impl Checkpoints {
         }
         let incidents = restore_saved(incidents, now.since(saved_at));
         let notify = Arc::new(notify::snapshot::restore(notify));
-        let base = LocalState::new(incidents, notify, SyncPoint { position, at: since });
+        let base = LocalState::new(incidents, notify, synced);
         Ok(Some(Saved { base, changes, saved_at }))
     }
 
@@ -90,10 +89,9 @@ impl Checkpoints {
             return Ok(());
         }
         if let Some(state) = &self.unsaved_base {
-            let SyncPoint { position, at: since } = state.synced;
             let incidents = snapshot::records(&state.incidents).collect();
             let notify = notify::snapshot::records(&state.notify).collect();
-            let bytes = encode(&StoredBase { since, position, incidents, notify });
+            let bytes = encode(&StoredBase { synced: state.synced, incidents, notify });
             self.base.replace(&bytes, now).await?;
             self.unsaved_base = None;
         }

@@ -126,9 +126,10 @@ impl Controller {
         }
         let now = self.outage.monotonic();
         let failed_at = self.detector.last_progress();
-        let position = self.position();
-        let age = if position == 0 { deps.buffer.saved_state_age() } else { now.checked_sub(failed_at) };
-        let synced = SyncPoint { position, at: deps.env.clock.now().minus(age.unwrap_or_default()) };
+        let mut synced = self.sync_point();
+        let age =
+            if synced.position == 0 { deps.buffer.saved_state_age() } else { now.checked_sub(failed_at) };
+        synced.at = synced.at.minus(age.unwrap_or_default());
         let base =
             LocalState::new(deps.buffer.last_known_state(), Arc::clone(&deps.notify.state.borrow()), synced);
         tracing::warn!("cannot reach the database; continuing from the last known state");
@@ -237,11 +238,12 @@ impl Controller {
         tracing::info!("the database is back, and has what happened during the outage");
     }
 
-    fn position(&self) -> u64 {
+    fn sync_point(&self) -> SyncPoint {
         let deps = &self.outage.deps;
-        match deps.incidents.replica.borrow().next.0 {
-            0 => 0,
-            incidents => incidents + deps.notify.replica.borrow().next.0,
+        SyncPoint {
+            position: deps.incidents.replica.borrow().next.0,
+            notify_position: deps.notify.replica.borrow().next.0,
+            at: deps.env.clock.now(),
         }
     }
 
@@ -260,7 +262,7 @@ impl Controller {
             is_leader: current.is_some_and(|current| current.is_leader),
             synced: match current {
                 Some(current) => current.local.state.synced,
-                None => SyncPoint { position: self.position(), at: deps.env.clock.now() },
+                None => self.sync_point(),
             },
         }
     }

@@ -46,9 +46,14 @@ mod tests {
             is_candidate: !description.contains("stopping"),
             is_leader: description.contains("paging"),
             synced: SyncPoint {
-                position: u64::from(!description.contains("restarted")),
+                position: if description.contains("restarted") {
+                    0
+                } else {
+                    2 - u64::from(description.contains("behind"))
+                },
                 at: Timestamp::default()
                     .plus(Duration::from_mins((!description.contains("outdated")).into())),
+                notify_position: if description.contains("sender") { 9 } else { 0 },
             },
             ..PeerStatus::default()
         }
@@ -61,6 +66,8 @@ mod tests {
             ("b", "a", 0, false),
             ("b", "a", 8, true),
             ("b", "a restarted", 0, true),
+            ("b sender", "a", 0, true),
+            ("b", "a sender behind", 0, true),
             ("b", "a stopping", 0, true),
             ("a", "b paging", 99, false),
             ("a", "b paging restarted", 0, false),

@@ -76,8 +76,8 @@ pub struct PeerStatus {
 
 impl PeerStatus {
     /// The candidate with the highest rank pages. That is the one that knows most.
-    pub(crate) fn rank(&self) -> (u64, Reverse<String>) {
-        (self.synced.position, Reverse(self.node.clone()))
+    pub(crate) fn rank(&self) -> (u64, u64, Reverse<String>) {
+        (self.synced.position, self.synced.notify_position, Reverse(self.node.clone()))
     }
 }
 

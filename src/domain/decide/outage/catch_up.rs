@@ -24,8 +24,10 @@ const OUTDATED_AFTER: Duration = Duration::from_secs(30);
 /// How much a server had read when it lost the database.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct SyncPoint {
-    /// The number of journal entries, or 0 if the server has only its saved configuration.
+    /// The number of entries in the incidents journal, or 0 if the server has only its saved configuration.
     pub position: u64,
+    /// The number of entries in the notify journal. A server can be ahead in one journal and behind in the other.
+    pub notify_position: u64,
     pub at: Timestamp,
 }
 

@@ -106,7 +106,7 @@ impl Outage {
 
     fn cut_off(&mut self, nodes: &[&str]) {
         let at = self.world.now;
-        let synced = SyncPoint { position: at.as_millis().unsigned_abs(), at };
+        let synced = SyncPoint { position: at.as_millis().unsigned_abs(), notify_position: 0, at };
         let known = LocalState::new(Arc::new(self.world.state.clone()), Arc::default(), synced);
         for (node, random) in [("a", 1 << 20), ("b", 2 << 20), ("c", 3 << 20)] {
             if nodes.contains(&node) {
