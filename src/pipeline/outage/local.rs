@@ -53,6 +53,9 @@ pub(super) struct Local {
     synced_peers: Vec<PeerStatus>,
     /// Since when a peer has competed for this server's work, in monotonic time.
     contested_since: Option<Duration>,
+    /// Whether incidents have been merged since their pages were last checked. A peer's copy from before the outage
+    /// may lack a page that had not reached its notify stage.
+    has_unchecked_pages: bool,
     view_version: u64,
 }
 
@@ -101,6 +104,7 @@ impl Local {
             peers: BTreeMap::new(),
             synced_peers: Vec::new(),
             contested_since: None,
+            has_unchecked_pages: false,
             // Each server has its own range, so that a client cannot resume one server's stream on another.
             view_version: (1 << 52) | (env.ids.random() >> 44 << 32),
         }
@@ -108,8 +112,8 @@ impl Local {
 
     /// Takes over paging.
     pub(super) fn take_over(&mut self) {
+        self.resume_pages();
         let now = self.now();
-        self.apply(|state| state.resume_pages(now));
         let deps = &self.outage.deps;
         let running: Vec<_> =
             deps.buffer.peers().present().iter().map(|peer| peer.process).chain([deps.env.process]).collect();
@@ -117,6 +121,12 @@ impl Local {
         let failures: Vec<_> =
             abandoned.map(|claim| NotifyInput::ProcessFailed { process: claim.process }).collect();
         self.apply(|state| state.decide(&[], &failures, now, false));
+    }
+
+    fn resume_pages(&mut self) {
+        let now = self.now();
+        self.apply(|state| state.resume_pages(now));
+        self.has_unchecked_pages = false;
     }
 
     /// Whether this process, or a peer that is still without the database, is waiting for the outcome of a message.
@@ -158,6 +168,9 @@ impl Local {
         let has_events = !events.is_empty();
 
         self.record_outcomes();
+        if is_paging && self.has_unchecked_pages {
+            self.resume_pages();
+        }
         // Events come first. They were accepted before these commands, so a resolve applies to them too.
         let has_room = outage.changes.lock().len() < CHANGES_MAX;
         let commands = requests.iter().filter_map(|request| request.command.clone()).filter(|_| has_room);
@@ -252,9 +265,11 @@ impl Local {
     fn merge(&mut self, mut changes: Vec<Change>, cursors: Cursors) {
         Change::sort(&mut changes);
         let now = self.now();
+        let before = Arc::clone(&self.state.incidents);
         for change in &changes {
             self.apply(|state| state.merge(change, now));
         }
+        self.has_unchecked_pages |= !Arc::ptr_eq(&before, &self.state.incidents);
         self.outage.changes.lock().advance(cursors);
     }
 

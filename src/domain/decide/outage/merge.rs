@@ -14,7 +14,7 @@ use crate::decide::Decision;
 use crate::decide::draft::Draft;
 use crate::decide::events;
 use crate::decide::notifications::{information, publish};
-use crate::decide::paging::{hold, page};
+use crate::decide::paging::{escalation, hold, page};
 use crate::event::DedupKey;
 use crate::fact::Fact;
 use crate::id::{AlertPosition, ContactMethodId, HeartbeatId, IncidentNumber, UserId};
@@ -234,7 +234,16 @@ fn transfer_pages(draft: &Draft, result: &mut Reconciled, pages: &[OpenPage]) ->
         pages.clear();
     }
     let number = result.incident.number;
-    let continued = pages.iter().map(|open| open.id).collect();
+    let mut continued: Vec<_> = pages.iter().map(|open| open.id).collect();
+    // Their notify stage may not have read a page before the outage. Ours is then the only copy.
+    for page in &result.incident.escalation.pages {
+        if page.state == PageState::Pending
+            && escalation::is_triggered(&result.incident)
+            && !continued.contains(&page.id)
+        {
+            continued.push(page.id);
+        }
+    }
     let removal = PageTransfer { number, replaces, continued, pages: Vec::new(), pages_total };
     let addition = |pages: &[OpenPage]| PageTransfer {
         replaces: ReplacedPages::None,

@@ -4,6 +4,7 @@ mod archived;
 mod configuration;
 mod delayed_commands;
 mod groups;
+mod pages;
 mod properties;
 
 use std::collections::BTreeMap;
