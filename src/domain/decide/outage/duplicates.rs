@@ -62,6 +62,13 @@ pub(super) fn is_opposite_merge(state: &State, theirs: &Incident) -> bool {
     theirs.duplicate_of().is_some_and(|into| state.without_duplicates(&[into]) == [theirs.number])
 }
 
+/// Whether the other side has closed the incident as a duplicate without knowing of a response on our side. The two
+/// incidents are ranked again when the one that they kept is merged.
+pub(super) fn overlooks_response(state: &State, ours: &Incident, theirs: &Incident) -> bool {
+    theirs.duplicate_of().is_some_and(|into| !state.incidents.contains_key(&into))
+        && timelines::last_intervention(&timelines::difference(&ours.timeline, &theirs.timeline)).is_some()
+}
+
 /// Copies what responders have added to their version of an incident, and changes nothing else.
 pub(super) fn copy_responses(draft: &mut Draft, ours: &Incident, theirs: &Incident) {
     let mut responses = timelines::difference(&theirs.timeline, &ours.timeline);
@@ -223,6 +230,8 @@ fn combine(draft: &mut Draft, first: IncidentNumber, second: IncidentNumber) {
 fn acknowledge_merge_target(draft: &mut Draft, theirs: &Incident, acted_at: Timestamp) {
     let status = draft.incident(theirs.number).map(|ours| &ours.status);
     let Some(&Status::Resolved { reason: ResolveReason::Merged { into }, .. }) = status else { return };
+    // With three servers, the target may itself have turned out to be a duplicate.
+    let into = draft.state.without_duplicates(&[into]).pop().unwrap_or(into);
     let snoozed_until = theirs.unacknowledge_at.filter(|_| theirs.snoozed);
     let is_same_problem = draft.open_incident(into).is_some_and(|target| {
         let was_seen = |alert: &Alert| theirs.alerts.iter().any(|seen| has_same_key(seen, alert));

@@ -67,7 +67,9 @@ fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: &[Incident])
     let live = draft.incident(number).cloned();
     let ours = live.as_deref().or(archived.iter().find(|archived| archived.number == number));
     if let Some(ours) = ours.filter(|ours| ours.is_open()) {
-        if duplicates::is_opposite_merge(&draft.state, &theirs) {
+        if duplicates::is_opposite_merge(&draft.state, &theirs)
+            || duplicates::overlooks_response(&draft.state, ours, &theirs)
+        {
             return duplicates::copy_responses(draft, ours, &theirs);
         }
         duplicates::take_back_stranded_alerts(&draft.state, &mut theirs);

@@ -22,6 +22,24 @@ proptest! {
     }
 
     #[test]
+    fn response_to_any_duplicate_stops_the_escalation(
+        before in prop::collection::vec("(a|b|c|db) trigger|a tells [bc]|b tells [ac]|c tells [ab]|[abc] tells db", 1..8),
+        responder in "a|b|c|db",
+        response in "ack|snooze",
+        after in prop::collection::vec("(a|b|c|db) trigger|a tells [bc]|b tells [ac]|c tells [ab]|[abc] tells db", 0..5),
+        first in "[abc]",
+    ) {
+        let mut outage = Outage::new();
+        let steps = [before, vec![format!("{responder} {response}")], after].concat().join("; ");
+        outage.run(&format!("cut; {steps}; {first} recover; a recover; b recover; c recover"));
+        let mut entries = outage.world.state.incidents.values().flat_map(|incident| &incident.timeline);
+        if entries.any(|entry| entry.what == LogEntryKind::Acknowledged) {
+            let expected = if response == "ack" { "acknowledged" } else { "snoozed" };
+            prop_assert!(outage.incidents().contains(expected), "{}", outage.incidents());
+        }
+    }
+
+    #[test]
     fn critical_alert_keeps_its_urgency(
         steps in prop::collection::vec("(a|b|c|db) (warn|trigger|ack|snooze|escalate) [xy]|a tells [bc]|b tells [ac]|c tells [ab]", 1..10),
         first in "[abc]",
