@@ -212,7 +212,7 @@ fn record_source(state: &mut State, paged: &UserPaged) -> Option<Timestamp> {
     before
 }
 
-fn message(contact: &PageContact, due: Timestamp, may_repeat: bool, alone: bool) -> Notification {
+pub(super) fn message(contact: &PageContact, due: Timestamp, may_repeat: bool, alone: bool) -> Notification {
     Notification {
         contact: contact.clone(),
         alone,

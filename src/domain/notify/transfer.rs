@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use pd_base::time::Timestamp;
 
-use super::evolve::record_outcome;
+use super::evolve::{message, record_outcome};
 use super::queue::{insert, message_ended, remove};
 use super::state::{Notification, Page, SentNotification, State};
 use crate::id::IncidentNumber;
@@ -37,6 +37,7 @@ pub(super) fn apply(state: &mut State, transfer: &PageTransfer) {
         let before = state.notifications.clone();
         remove_page(state, *id);
         insert_page(state, *id, Arc::new(page.clone()));
+        record_sent_fallbacks(state, *id, page);
         for (id, notification) in page.open_ids(*id).zip(notifications) {
             if let Some((outcome, at)) = earlier_outcome(state, id, notification) {
                 record_outcome(state, id, notification, &outcome, at);
@@ -59,11 +60,26 @@ fn earlier_outcome(
     // The two sides may have given one ID to different fallback messages.
     let key = (state.original_id(id), copy.contact.id);
     let sent = state.recently_sent.iter().find(|sent| (sent.id, sent.contact) == key)?;
-    let outcome = match sent.receipt.clone() {
+    Some((outcome_of(sent), sent.at))
+}
+
+/// Records the messages to spare contact methods that this side has sent, and the copy has yet to plan.
+fn record_sent_fallbacks(state: &mut State, id: PageId, copy: &Page) {
+    for contact in copy.spare.iter().filter(|contact| !copy.tried.contains(&contact.id)) {
+        let key = (copy.original_id.unwrap_or(id), contact.id);
+        let sent = state.recently_sent.iter().find(|sent| (sent.id.page(), sent.contact) == key);
+        if let Some(sent) = sent.cloned() {
+            let fallback = message(contact, sent.at, true, false);
+            record_outcome(state, NotificationId::new(id, copy.next), &fallback, &outcome_of(&sent), sent.at);
+        }
+    }
+}
+
+fn outcome_of(sent: &SentNotification) -> NotifyOutcome {
+    match sent.receipt.clone() {
         Some(receipt) => NotifyOutcome::Sent { receipt },
         None => NotifyOutcome::Unknown { reason: "the delivery was not confirmed".into() },
-    };
-    Some((outcome, sent.at))
+    }
 }
 
 pub(super) fn remember_if_sent(

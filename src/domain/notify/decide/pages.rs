@@ -87,8 +87,8 @@ impl Draft {
             let has_dropped_copies = self.open_messages(open.id).count() < open.notifications.len();
             if has_dropped_copies {
                 self.try_next_contact(open.id);
-                self.settle(open.id);
             }
+            self.settle(open.id);
             // An event may be waiting for an earlier one that this side has already sent.
             if matches!(open.page.purpose, Purpose::Event(_)) {
                 self.send_next_event(&open.page);

@@ -8,7 +8,11 @@ const STEPS: &[(u64, Channel)] = &[(0, SMS), (300, EMAIL)];
 
 /// Transfers page 1 as it was before anything was sent.
 fn unsent_copy(steps: &[(u64, Channel)]) -> In {
-    let page = IncidentsFact::UserPaged(Box::new(paged(1, at(0.0), steps, &[])));
+    unsent_copy_with_spare(steps, &[])
+}
+
+fn unsent_copy_with_spare(steps: &[(u64, Channel)], spare: &[Channel]) -> In {
+    let page = IncidentsFact::UserPaged(Box::new(paged(1, at(0.0), steps, spare)));
     let planned = step(&new_state(), &[Input::Incidents(page)], at(0.0)).state;
     let number = IncidentNumber::new(1);
     In::Incidents(IncidentsFact::PagesTransferred(Box::new(PageTransfer {
@@ -70,4 +74,22 @@ fn page_moves_on_if_the_sent_message_was_not_delivered() {
             ],
         );
     }
+}
+
+#[test]
+fn sent_fallback_is_not_planned_again() {
+    check(
+        "the copy has not reached its spare contact method",
+        false,
+        vec![
+            (0.0, vec![Page(1, &[(0, EMAIL)], &[SMS]), Offer(US, ROOM)], "page 1; us claims 1-0"),
+            (1.0, vec![unknown("1-0"), Offer(US, ROOM)], "unknown 1-0; plan 1-1 Sms again; us claims 1-1"),
+            (2.0, vec![sent("1-1")], "sent 1-1; reached 1 unknown"),
+            (
+                200.0,
+                vec![unsent_copy_with_spare(&[(0, EMAIL)], &[SMS]), Offer(US, ROOM)],
+                "transfer; reached 1 unknown",
+            ),
+        ],
+    );
 }
