@@ -280,7 +280,9 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
 /// Returns only the records needed to accept an event, decide whom it pages, and check an API token.
 pub fn configuration_records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
     records(state).filter(|record| {
+        // The latest change tells which of two copies is newer.
         record.is_configuration()
+            || matches!(record, Record::Audited(change) if change.number == state.audit_total)
             || matches!(
                 record,
                 Record::Format(_)

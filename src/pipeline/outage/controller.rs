@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use pd_base::backoff::Backoff;
 use pd_base::clock::within;
-use pd_domain::decide::outage::{LocalState, SyncPoint};
+use pd_domain::decide::outage::{LocalState, Revision, SyncPoint};
 use pd_domain::span::Span;
 use pd_wire::buffer::Mode;
 
@@ -241,6 +241,7 @@ impl Controller {
     fn sync_point(&self) -> SyncPoint {
         let deps = &self.outage.deps;
         SyncPoint {
+            revision: Revision::of(&deps.buffer.last_known_state()),
             position: deps.incidents.replica.borrow().next.0,
             notify_position: deps.notify.replica.borrow().next.0,
             at: deps.env.clock.now(),

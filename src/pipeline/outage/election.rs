@@ -54,6 +54,7 @@ mod tests {
                 at: Timestamp::default()
                     .plus(Duration::from_mins((!description.contains("outdated")).into())),
                 notify_position: if description.contains("sender") { 9 } else { 0 },
+                ..SyncPoint::default()
             },
             ..PeerStatus::default()
         }

@@ -28,7 +28,21 @@ pub struct SyncPoint {
     pub position: u64,
     /// The number of entries in the notify journal. A server can be ahead in one journal and behind in the other.
     pub notify_position: u64,
+    pub revision: Revision,
     pub at: Timestamp,
+}
+
+/// Orders copies of the configuration by the changes in the audit log. A saved copy has no journal position.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
+pub struct Revision {
+    epoch: u32,
+    changes: u64,
+}
+
+impl Revision {
+    pub fn of(state: &State) -> Self {
+        Self { epoch: state.epoch(), changes: state.audit_total }
+    }
 }
 
 impl SyncPoint {
@@ -37,6 +51,10 @@ impl SyncPoint {
     }
 
     pub(super) fn has_newer_configuration_than(self, other: Self) -> bool {
+        if self.revision != other.revision {
+            return self.revision > other.revision;
+        }
+        // The copies may still differ in what is not audited, such as the health of contact methods.
         match (self.position, other.position) {
             (0, _) => other.is_long_before(self),
             (_, 0) => !self.is_long_before(other),

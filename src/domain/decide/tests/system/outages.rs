@@ -16,7 +16,7 @@ use uuid::Uuid;
 use crate::command::stored_object::StoredObject;
 use crate::command::{IncidentChange, Operation, ServiceChange, StatusChange};
 use crate::decide::input::Input;
-use crate::decide::outage::{Change, ChangeKey, LocalState, SyncPoint, check_operation, merge};
+use crate::decide::outage::{Change, ChangeKey, LocalState, Revision, SyncPoint, check_operation, merge};
 use crate::decide::tests::notifications::webhook_events::subscription;
 use crate::decide::tests::world::World;
 use crate::event::{Event, EventAction, Severity};
@@ -107,7 +107,12 @@ impl Outage {
 
     fn cut_off(&mut self, nodes: &[&str]) {
         let at = self.world.now;
-        let synced = SyncPoint { position: at.as_millis().unsigned_abs(), notify_position: 0, at };
+        let synced = SyncPoint {
+            position: at.as_millis().unsigned_abs(),
+            notify_position: 0,
+            revision: Revision::of(&self.world.state),
+            at,
+        };
         let known = LocalState::new(Arc::new(self.world.state.clone()), Arc::default(), synced);
         for (node, random) in [("a", 1 << 20), ("b", 2 << 20), ("c", 3 << 20)] {
             if nodes.contains(&node) {

@@ -1,12 +1,15 @@
 //! A server that is cut off while the configuration changes.
 
+use std::sync::Arc;
+
 use super::Outage;
 use crate::command::{Operation, ServiceChange};
 use crate::decide::input::Input;
-use crate::decide::outage::merge;
+use crate::decide::outage::{LocalState, Revision, SyncPoint, merge};
 use crate::decide::tests::script_steps::{key_of, set_up};
 use crate::event::EventAddress;
 use crate::event::rule::RuleScope;
+use crate::evolve::snapshot;
 use crate::service::heartbeat::{Ping, PingKind};
 
 #[test]
@@ -16,6 +19,21 @@ fn servers_agree_on_the_later_configuration() {
     outage.run("cut a");
     outage.change_service(ServiceChange { disabled: Some(false), ..ServiceChange::default() });
     outage.run("cut b; a tells b; b tells a; a tells b; a trigger x; b trigger y; a recover; b recover");
+    assert_eq!(outage.incidents(), "#101 level 1 x1, #102 level 1 x1");
+}
+
+#[test]
+fn saved_configuration_wins_over_a_slightly_older_state() {
+    let mut outage = Outage::new();
+    outage.change_service(ServiceChange { disabled: Some(true), ..ServiceChange::default() });
+    outage.run("cut a");
+    outage.change_service(ServiceChange { disabled: Some(false), ..ServiceChange::default() });
+    outage.run("cut b");
+    let saved = snapshot::restore(snapshot::configuration_records(&outage.world.state));
+    let synced = SyncPoint { revision: Revision::of(&saved), at: outage.world.now, ..SyncPoint::default() };
+    let restarted = LocalState::new(Arc::new(saved), Arc::default(), synced);
+    outage.servers.get_mut("b").unwrap().state = restarted.detach("b", synced.at, 2 << 20);
+    outage.run("a tells b; b tells a; a trigger x; b trigger y; a recover; b recover");
     assert_eq!(outage.incidents(), "#101 level 1 x1, #102 level 1 x1");
 }
 
