@@ -23,6 +23,7 @@ pub mod fact;
 pub mod format;
 pub mod id;
 pub mod incident;
+mod map_diff;
 pub mod notification;
 pub mod notify;
 pub mod object;

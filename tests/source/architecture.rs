@@ -62,7 +62,7 @@ const LAYERED_CRATES: &[(&str, Layers)] = &[("src/domain/", DOMAIN_LAYERS), ("sr
 const DOMAIN_LAYERS: Layers = &[
     // Foundations.
     &["id"],
-    &["span"],
+    &["map_diff", "span"],
     &["format"],
     &["object"],
     // Entities.

@@ -12,6 +12,7 @@ use super::State;
 use crate::event::Event;
 use crate::event::orchestration::Orchestration;
 use crate::event::rule::{Rule, RuleScope};
+use crate::map_diff::changed_keys;
 use crate::service::Service;
 use crate::system::outage::RuleVersion;
 
@@ -52,11 +53,7 @@ impl State {
 
     /// Returns the scopes whose version in `old` has ended.
     pub(crate) fn changed_rule_scopes(&self, old: &Self) -> BTreeSet<RuleScope> {
-        let with_new_rules = old.rules.diff(&self.rules).map(|item| match item {
-            DiffItem::Add(scope, _)
-            | DiffItem::Remove(scope, _)
-            | DiffItem::Update { new: (scope, _), .. } => *scope,
-        });
+        let with_new_rules = changed_keys(&old.rules, &self.rules);
         let with_new_settings = old.services.diff(&self.services).filter_map(|item| {
             let DiffItem::Update { old: (_, before), new: (id, after) } = item else { return None };
             let differs = before.disabled != after.disabled

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use imbl::ordmap::DiffItem;
 use pd_base::kind::Kind;
 use serde::Serialize;
 
@@ -10,6 +9,7 @@ use super::State;
 use crate::access::token::Token;
 use crate::command::stored_object::StoredObject;
 use crate::id::ObjectId;
+use crate::map_diff::changed_keys;
 use crate::notification::forward::Forward;
 use crate::notification::team_channel::TeamChannel;
 use crate::notification::webhook::WebhookSubscription;
@@ -131,12 +131,7 @@ impl<T: InState + PartialEq + Serialize> AnyTable for Table<T> {
     }
 
     fn changed_since(&self, old: &State) -> Vec<ObjectId> {
-        let changes = T::table(old).diff(self);
-        let ids = changes.map(|change| match change {
-            DiffItem::Add(id, _) | DiffItem::Update { new: (id, _), .. } => *id,
-            DiffItem::Remove(id, _) => *id,
-        });
-        ids.map(Into::into).collect()
+        changed_keys(T::table(old), self).map(Into::into).collect()
     }
 }
 

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use imbl::ordmap::DiffItem;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 use serde_json::{Map, Value};
@@ -13,6 +12,7 @@ use crate::decide::draft::{Draft, Savepoint};
 use crate::event::rule::RuleScope;
 use crate::fact::Fact;
 use crate::id::{MaintenanceWindowId, ObjectId};
+use crate::map_diff::changed_keys;
 use crate::state::State;
 use crate::system::audit::{AuditAction, Change, Field, VALUE_CHARS_MAX};
 
@@ -59,10 +59,7 @@ pub(crate) fn record(draft: &mut Draft, before: &Savepoint, command: &Command) {
 fn changed_subjects(old: &State, new: &State) -> Vec<Subject> {
     let objects = new.changed_objects(old).map(|(kind, id)| Subject::Object(kind, id));
     let mut changed: Vec<Subject> = objects.collect();
-    changed.extend(old.rules.diff(&new.rules).map(|change| match change {
-        DiffItem::Add(scope, _) | DiffItem::Update { new: (scope, _), .. } => Subject::Rules(*scope),
-        DiffItem::Remove(scope, _) => Subject::Rules(*scope),
-    }));
+    changed.extend(changed_keys(&old.rules, &new.rules).map(Subject::Rules));
     if old.links_revoked_at != new.links_revoked_at {
         changed.push(Subject::Links);
     }

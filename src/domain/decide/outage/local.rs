@@ -7,8 +7,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use imbl::OrdMap;
-use imbl::ordmap::DiffItem;
 use pd_base::time::Timestamp;
 use uuid::Uuid;
 
@@ -24,6 +22,7 @@ use crate::fact::{Fact, FactName};
 use crate::id::{IncidentNumber, UserId};
 use crate::incident::PageState;
 use crate::incident::action::{ActionKind, LastAction};
+use crate::map_diff::changed_keys;
 use crate::notification::reply::poll::Owner;
 use crate::notify;
 use crate::notify::input::Input as NotifyInput;
@@ -309,13 +308,4 @@ impl Step {
 fn local_page_count(now: Timestamp, count: u64) -> u64 {
     let seconds = now.as_millis().unsigned_abs() / 1000;
     (seconds << 32) | (count & 0xffff_ffff)
-}
-
-fn changed_keys<K: Ord + Copy, V: PartialEq>(
-    old: &OrdMap<K, V>,
-    new: &OrdMap<K, V>,
-) -> impl Iterator<Item = K> {
-    old.diff(new).map(|item| match item {
-        DiffItem::Add(key, _) | DiffItem::Remove(key, _) | DiffItem::Update { new: (key, _), .. } => *key,
-    })
 }

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use imbl::OrdMap;
-use imbl::ordmap::DiffItem;
 use pd_base::time::Timestamp;
 
 use crate::id::UserId;
+use crate::map_diff::changed_keys;
 use crate::span::{Span, merge_spans};
 
 /// When each user is absent.
@@ -52,11 +52,7 @@ impl Absences {
 
     /// Returns the users whose absences differ from those in `old`.
     pub fn changed_since<'a>(&'a self, old: &'a Self) -> impl Iterator<Item = UserId> {
-        old.0.diff(&self.0).map(|change| match change {
-            DiffItem::Add(user, _) | DiffItem::Update { new: (user, _), .. } | DiffItem::Remove(user, _) => {
-                *user
-            }
-        })
+        changed_keys(&old.0, &self.0)
     }
 
     /// Returns the user's absences in order, with adjacent spans merged.
