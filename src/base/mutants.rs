@@ -133,7 +133,7 @@ mutants! {
     EveryServerPages,
     /// When a partition ends, both sides keep paging until one of them gives way.
     HandoverSkipped,
-    /// A server that returns during a later outage does not learn what the database stored while it was away.
+    /// A server that returns during a later outage does not learn what the database stored while it was cut off.
     MissedIncidentsNotShared,
     /// Such a server keeps the incidents that have been archived meanwhile.
     ArchivedIncidentsKept,

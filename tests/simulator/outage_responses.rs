@@ -5,13 +5,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pd_domain::access::actor::Actor;
 use pd_domain::command::{CommandOutput, CommandResult, IncidentChange, Operation, StatusChange};
 use pd_domain::id::IncidentNumber;
 use pd_domain::user::Channel;
 
 use super::check::SentPage;
-use super::outages::{send_trigger, set_cut_off};
+use super::outages::{respond, send_trigger, set_cut_off};
 use super::process;
 use super::rng::Rng;
 use super::simulation_run::SimulationRun;
@@ -228,29 +227,23 @@ impl Alert {
     /// Acts as the recipient of a page, and returns whether the action was confirmed.
     async fn submit(&self, page: &SentPage, name: &str, operation: &Operation) -> bool {
         let key: Arc<str> = format!("{} {name}", self.key).into();
-        let actor = Actor { user: page.user, token: None };
         loop {
             // During a partition, only the server that sent the page may know its incident.
             let machine = if self.outage.is_partitioned { page.machine } else { self.rng.index(3) };
-            if let Some(intake) = self.run.machine(machine, |host| host.process.as_ref()?.intake.clone()) {
-                let turn = self.run.wake_order.ticket();
-                let submission = intake.commands.submit(actor, Some(Arc::clone(&key)), operation.clone());
-                let result = intake.gate.within(submission).await;
-                self.run.wake_order.wait_turn(turn).await;
-                self.run
-                    .trace
-                    .log(&self.key, (name, machine), || format!("{name} through {machine}: {result:?}"));
-                match result {
-                    // The incident may have been merged into its duplicate.
-                    Some(Ok(CommandResult::Rejected(_) | CommandResult::Done(CommandOutput::Unchanged)))
-                        if self.outage.is_partitioned =>
-                    {
-                        return false;
-                    }
-                    Some(Ok(CommandResult::Done(_))) => return true,
-                    Some(failure) => self.fail(format!("`{name}` failed: {failure:?}")),
-                    None => {}
+            let result = respond(&self.run, machine, page, Some(Arc::clone(&key)), operation.clone()).await;
+            self.run
+                .trace
+                .log(&self.key, (name, machine), || format!("{name} through {machine}: {result:?}"));
+            match result {
+                // The incident may have been merged into its duplicate.
+                Some(Ok(CommandResult::Rejected(_) | CommandResult::Done(CommandOutput::Unchanged)))
+                    if self.outage.is_partitioned =>
+                {
+                    return false;
                 }
+                Some(Ok(CommandResult::Done(_))) => return true,
+                Some(failure) => self.fail(format!("`{name}` failed: {failure:?}")),
+                None => {}
             }
             self.run.clock.sleep(self.rng.millis(10, 100)).await;
         }

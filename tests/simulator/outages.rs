@@ -4,11 +4,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_domain::access::actor::Actor;
+use pd_domain::command::{CommandResult, Operation};
 use pd_domain::event::EventAction;
 use pd_pipeline::ingest::{IncomingEvent, IngestError, RejectReason, with_buffered_header};
 use pd_wire::status::BUFFERED_HEADER;
 use uuid::Uuid;
 
+use super::check::SentPage;
 use super::installation::installation;
 use super::monitoring::{Attempt, event_body};
 use super::outage_responses;
@@ -136,6 +139,22 @@ async fn page_canary(run: &SimulationRun, rng: &Rng, machine: usize, number: u32
         process::crash(run, machine);
     }
     run.clock.sleep(rng.millis(1_000, 40_000)).await;
+}
+
+/// Acts as the recipient of a page. Returns `None` if the server is not running, or crashes before it responds.
+pub(super) async fn respond(
+    run: &SimulationRun,
+    machine: usize,
+    page: &SentPage,
+    idempotency_key: Option<Arc<str>>,
+    operation: Operation,
+) -> Option<Result<CommandResult, String>> {
+    let intake = run.machine(machine, |host| host.process.as_ref()?.intake.clone())?;
+    let turn = run.wake_order.ticket();
+    let actor = Actor { user: page.user, token: None };
+    let result = intake.gate.within(intake.commands.submit(actor, idempotency_key, operation)).await;
+    run.wake_order.wait_turn(turn).await;
+    Some(result?.map_err(|error| error.to_string()))
 }
 
 /// Triggers an alert on the `shop` service, and returns whether the event was accepted.

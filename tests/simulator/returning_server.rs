@@ -4,12 +4,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pd_domain::access::actor::Actor;
 use pd_domain::command::{CommandResult, IncidentChange, Operation, StatusChange};
 use pd_domain::id::IncidentNumber;
 
 use super::check::SentPage;
-use super::outages::{send_trigger, set_cut_off};
+use super::outages::{respond, send_trigger, set_cut_off};
 use super::process;
 use super::rng::Rng;
 use super::simulation_run::SimulationRun;
@@ -28,9 +27,10 @@ const ALERTS: usize = 12;
 
 pub(super) async fn run(run: Arc<SimulationRun>) {
     let rng = run.rng.fork();
-    let away = rng.index(3);
+    let isolated = rng.index(3);
     for index in 0..ALERTS {
-        let alert = Alert { run: Arc::clone(&run), rng: rng.fork(), away, key: format!("recurring-{index}") };
+        let alert =
+            Alert { run: Arc::clone(&run), rng: rng.fork(), isolated, key: format!("recurring-{index}") };
         tokio::spawn(alert.follow_script());
     }
     sleep_until(&run, FIRST_OUTAGE).await;
@@ -38,13 +38,13 @@ pub(super) async fn run(run: Arc<SimulationRun>) {
     for (at, is_database_down) in [(LEAVE, false), (SECOND_OUTAGE, true)] {
         sleep_until(&run, at).await;
         set_cut_off(&run, 0..3, is_database_down, false);
-        set_cut_off(&run, away..away + 1, true, true);
+        set_cut_off(&run, isolated..isolated + 1, true, true);
     }
     for at in [RETURN, RETURN + 25] {
         sleep_until(&run, at).await;
         set_cut_off(&run, 0..3, true, false);
         if rng.permille(500) {
-            process::crash(&run, away);
+            process::crash(&run, isolated);
         }
     }
     sleep_until(&run, RECOVERY).await;
@@ -59,13 +59,13 @@ struct Alert {
     run: Arc<SimulationRun>,
     rng: Rng,
     /// The machine that misses the time between the outages.
-    away: usize,
+    isolated: usize,
     key: String,
 }
 
 impl Alert {
     async fn follow_script(self) {
-        let present = (self.away + 1) % 3;
+        let connected = (self.isolated + 1) % 3;
         self.wait_for(*self.rng.pick(&[FIRST_OUTAGE - 4, FIRST_OUTAGE + 4])).await;
         self.trigger(self.rng.index(3)).await;
         self.wait_for(SNOOZE).await;
@@ -73,7 +73,7 @@ impl Alert {
         if self.rng.permille(600) {
             let duration = Duration::from_mins(10);
             self.submit(
-                present,
+                connected,
                 &page,
                 Operation::Snooze { incidents: vec![page.number], duration, if_open: false },
             )
@@ -82,12 +82,12 @@ impl Alert {
         self.wait_for(RESOLVE).await;
         let resolve =
             IncidentChange { status: Some(StatusChange::Resolved), ..IncidentChange::of(page.number) };
-        self.submit(present, &page, Operation::UpdateIncidents(vec![resolve])).await;
+        self.submit(connected, &page, Operation::UpdateIncidents(vec![resolve])).await;
         if self.rng.permille(300) {
             let content = format!("note about {}", self.key);
             self.run.check(|check, _| check.buffers.expect_note(&content, self.run.elapsed()));
             self.submit(
-                self.away,
+                self.isolated,
                 &page,
                 Operation::AddNote { incident: page.number, content: content.into() },
             )
@@ -128,7 +128,7 @@ impl Alert {
     }
 
     fn is_open_on_returned_server(&self, number: IncidentNumber) -> bool {
-        let incident = self.run.machine(self.away, |host| {
+        let incident = self.run.machine(self.isolated, |host| {
             let view = host.process.as_ref()?.stages.as_ref()?.incidents.view();
             view.borrow().incidents.get(&number).cloned()
         });
@@ -151,13 +151,7 @@ impl Alert {
 
     /// Acts as the recipient of a page.
     async fn submit(&self, machine: usize, page: &SentPage, operation: Operation) {
-        let Some(intake) = self.run.machine(machine, |host| host.process.as_ref()?.intake.clone()) else {
-            return self.fail("the server is not running");
-        };
-        let turn = self.run.wake_order.ticket();
-        let actor = Actor { user: page.user, token: None };
-        let result = intake.gate.within(intake.commands.submit(actor, None, operation)).await;
-        self.run.wake_order.wait_turn(turn).await;
+        let result = respond(&self.run, machine, page, None, operation).await;
         if !matches!(result, Some(Ok(CommandResult::Done(_)))) {
             self.fail(&format!("a response failed: {result:?}"));
         }

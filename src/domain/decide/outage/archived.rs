@@ -1,4 +1,4 @@
-//! Recognizes incidents that the database has archived while a server was away.
+//! Recognizes incidents that the database has archived while a server was cut off.
 //!
 //! That server still has them as open, and no peer has the resolved versions to merge them with. They would page
 //! again, or absorb the next incident for the same alert.
