@@ -33,6 +33,8 @@ const QUIET_FOR: Duration = seconds(90);
 const ALERTS: usize = 12;
 /// The number of alerts that arrive, or have a page due, just as the servers reconnect.
 const ALERTS_AT_RECONNECTION: usize = 10;
+/// The number of alerts that are on their way through the stages as the database fails.
+const ALERTS_AT_FAILURE: usize = 6;
 
 #[derive(Clone, Copy, Debug)]
 struct Outage {
@@ -43,6 +45,13 @@ struct Outage {
     /// Whether those machines cannot reach any other machine either.
     is_partitioned: bool,
     has_crash: bool,
+}
+
+impl Outage {
+    /// Each group of servers that can reach each other may page.
+    fn copies_max(self) -> usize {
+        if self.is_partitioned { self.cut_off.max(2) } else { 1 }
+    }
 }
 
 pub(super) async fn run(run: Arc<SimulationRun>) {
@@ -74,6 +83,13 @@ pub(super) async fn run(run: Arc<SimulationRun>) {
         let alert = Alert { run: Arc::clone(&run), rng: rng.fork(), outage, key: format!("single-{index}") };
         let lead = seconds(*rng.pick(&[0, 30]));
         tokio::spawn(alert.trigger_once(reconnects_at - lead + rng.millis(0, 2_000)));
+    }
+    for index in 0..ALERTS_AT_FAILURE {
+        let alert = Alert { run: Arc::clone(&run), rng: rng.fork(), outage, key: format!("early-{index}") };
+        let lead = seconds(*rng.pick(&[0, 0, 60])) + rng.millis(0, 600);
+        if let Some(at) = starts_at.checked_sub(lead).filter(|at| *at > seconds(5)) {
+            tokio::spawn(alert.trigger_before_failure(at));
+        }
     }
     run.clock.sleep(outage.starts_at).await;
     set_cut_off(&run, 0..cut_off, true, is_partitioned);
@@ -113,8 +129,7 @@ impl Alert {
         self.trigger().await;
         let script = self.rng.below(5);
         self.run.clock.sleep(if script == 0 { seconds(200) } else { self.rng.millis(56_000, 120_000) }).await;
-        // Each group of servers that can reach each other may page.
-        self.check_escalation(began, if self.outage.is_partitioned { self.outage.cut_off.max(2) } else { 1 });
+        self.check_escalation(began, self.outage.copies_max());
         let Some(mut page) = self.pages().pop() else { return };
         // Links, replies and the CLI all follow a duplicate to the incident that was kept.
         page.number = self.run.check(|check, _| check.kept_incident(page.number));
@@ -143,13 +158,25 @@ impl Alert {
         }
     }
 
+    /// The database may open an incident that the paging server cannot see. Both then show the trigger, but only once.
+    async fn trigger_before_failure(self, at: Duration) {
+        self.run.clock.sleep(at).await;
+        let attempts = self.trigger().await;
+        self.run.clock.sleep(seconds(200)).await;
+        self.check_escalation(at, self.outage.copies_max());
+        let counts = self.run.check(|check, _| check.counted_triggers(&self.key));
+        if !counts.iter().max().is_some_and(|count| (1..=attempts).contains(count)) {
+            self.fail(format!("{attempts} triggers were sent, but its incidents count {counts:?}"));
+        }
+    }
+
     /// Only one server gets this alert, so not even a partition may cause a second page.
     async fn trigger_once(self, at: Duration) {
         self.run.clock.sleep(at).await;
         let attempts = self.trigger().await;
         self.run.clock.sleep(seconds(90)).await;
         self.check_escalation(at, 1);
-        let counted = self.run.check(|check, _| check.counted_triggers(&self.key));
+        let counted: u64 = self.run.check(|check, _| check.counted_triggers(&self.key)).iter().sum();
         if !(1..=attempts).contains(&counted) {
             self.fail(format!("{attempts} triggers were sent, but {counted} are counted"));
         }

@@ -215,12 +215,12 @@ impl Checker {
         self.incidents.state().without_duplicates(&[number])[0]
     }
 
-    /// Returns the number of triggers that the stored incidents show for a dedup key.
-    pub(crate) fn counted_triggers(&self, key: &str) -> u64 {
+    /// Returns the number of triggers that each stored incident shows for a dedup key.
+    pub(crate) fn counted_triggers(&self, key: &str) -> Vec<u64> {
         let mut incidents = self.buffers.stored.clone();
         incidents.extend(self.incidents.state().incidents.clone());
         let alerts = incidents.values().flat_map(|incident| &incident.alerts);
-        alerts.filter(|alert| alert.dedup_key.as_str() == key).map(|alert| alert.events).sum()
+        alerts.filter(|alert| alert.dedup_key.as_str() == key).map(|alert| alert.events).collect()
     }
 
     pub(crate) fn has_open_alert(&self, key: &str) -> bool {
