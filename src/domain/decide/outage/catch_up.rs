@@ -7,8 +7,8 @@ use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::merge::{merge_consent, merge_heartbeat};
-use super::{Change, LocalState, archived};
+use super::merge::merge_consent;
+use super::{Change, LocalState, archived, heartbeats};
 use crate::decide::Decision;
 use crate::decide::draft::Draft;
 use crate::evolve::snapshot::{self, Record};
@@ -116,7 +116,7 @@ impl Configuration {
             archived::remove(&mut draft, incident);
         }
         for heartbeat in old.heartbeats.values() {
-            merge_heartbeat(&mut draft, heartbeat.id, &heartbeat.beat);
+            heartbeats::merge(&mut draft, heartbeat.id, &heartbeat.beat);
         }
         for user in old.users.values() {
             for method in &user.contact_methods {

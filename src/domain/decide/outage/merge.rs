@@ -8,22 +8,20 @@ use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
 use super::reconcile::{OverruledEvent, Reconciled, reconcile};
-use super::{Change, IncidentCopy, duplicates, reopening};
+use super::{Change, IncidentCopy, duplicates, heartbeats, reopening};
 use crate::access::actor::Agent;
 use crate::decide::Decision;
 use crate::decide::draft::Draft;
 use crate::decide::events;
 use crate::decide::notifications::{information, publish};
 use crate::decide::paging::{escalation, hold, page};
-use crate::event::DedupKey;
 use crate::fact::Fact;
-use crate::id::{AlertPosition, ContactMethodId, HeartbeatId, IncidentNumber, UserId};
+use crate::id::{AlertPosition, ContactMethodId, IncidentNumber, UserId};
 use crate::incident::patch::IncidentPatch;
 use crate::incident::{Alert, Hold, HoldReason, Incident, LogEntry, PageId, PageState, ResolveReason};
 use crate::notification::progress::{OpenPage, PageTransfer, ReplacedPages};
 use crate::notification::purpose::Purpose;
 use crate::notification::reply::conversation::{Delivery, MessageNote, SentMessage};
-use crate::service::heartbeat::{Health, HeartbeatState};
 use crate::state::{CommandRecord, State};
 use crate::system::outage::HandledTriggers;
 use crate::user::consent::ConsentChange;
@@ -37,7 +35,11 @@ pub fn merge(state: &State, change: &Change, archived: &[Incident], now: Timesta
     let mut draft = Draft::new(state, now);
     match change {
         Change::Incident(copy) => merge_incident(&mut draft, copy, archived),
-        Change::Heartbeat(id, beat) => merge_heartbeat(&mut draft, *id, beat),
+        Change::Heartbeat(id, beat) => {
+            heartbeats::merge(&mut draft, *id, beat);
+            information::decide(&mut draft, state);
+            publish::decide(&mut draft, state);
+        }
         Change::Message(user, message) => merge_message(&mut draft, *user, message),
         Change::Consent(user, method, consent) => merge_consent(&mut draft, *user, *method, *consent),
         // Only `LocalState::merge` applies these.
@@ -105,7 +107,7 @@ fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: &[Incident])
         publish::repeat_status(draft, number);
     }
     resolve_if_no_alert_is_open(draft, number);
-    resolve_if_heartbeat_deleted(draft, number);
+    heartbeats::resolve_if_deleted(draft, number);
     duplicates::settle(draft, &theirs, &result.added, &overlapping, archived);
     release_if_window_changed(draft, number);
     page::decide(draft);
@@ -276,19 +278,6 @@ fn resolve_if_no_alert_is_open(draft: &mut Draft, number: IncidentNumber) {
     }
 }
 
-/// No ping could ever resolve such an incident. Only the database can tell, because a peer may lack a new heartbeat.
-fn resolve_if_heartbeat_deleted(draft: &mut Draft, number: IncidentNumber) {
-    let Some(incident) = draft.open_incident(number).filter(|_| !draft.state.outages.is_local()) else {
-        return;
-    };
-    let by = Agent::Service(incident.service);
-    let is_opened_by_service = incident.timeline.first().is_some_and(|entry| entry.agent == by);
-    let heartbeat = incident.incident_key.as_ref().and_then(DedupKey::heartbeat);
-    if is_opened_by_service && heartbeat.is_some_and(|id| !draft.state.heartbeats.contains_key(&id)) {
-        events::resolve(draft, number, by, ResolveReason::Requested);
-    }
-}
-
 /// The other side may have held the incident for a maintenance window that someone has since ended or changed.
 fn release_if_window_changed(draft: &mut Draft, number: IncidentNumber) {
     let Some(incident) = draft.open_incident(number) else { return };
@@ -304,15 +293,6 @@ fn release_if_window_changed(draft: &mut Draft, number: IncidentNumber) {
     let mut due_timers = draft.state.window_timers.iter().take_while(|(at, _)| *at <= draft.now);
     if until > draft.now && !is_unchanged && !due_timers.any(|(_, window)| *window == id) {
         hold::end(draft, number);
-    }
-}
-
-pub(super) fn merge_heartbeat(draft: &mut Draft, id: HeartbeatId, theirs: &HeartbeatState) {
-    let progress =
-        |beat: &HeartbeatState| (beat.last.as_ref().map(|ping| ping.at), beat.health == Health::Missed);
-    let ours = draft.state.heartbeats.get(&id);
-    if ours.is_some_and(|ours| !ours.paused && progress(&ours.beat) < progress(theirs)) {
-        draft.emit(Fact::HeartbeatMerged { id, beat: Box::new(theirs.clone()) });
     }
 }
 

@@ -10,6 +10,7 @@ mod catch_up;
 mod change;
 pub(super) mod delayed_commands;
 mod duplicates;
+mod heartbeats;
 mod local;
 mod merge;
 pub(super) mod numbers;

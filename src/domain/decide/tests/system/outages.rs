@@ -18,8 +18,9 @@ use crate::command::{IncidentChange, Operation, ServiceChange, StatusChange};
 use crate::decide::input::Input;
 use crate::decide::outage::{Change, ChangeKey, LocalState, Revision, SyncPoint, check_operation, merge};
 use crate::decide::tests::notifications::webhook_events::subscription;
+use crate::decide::tests::script_steps::key_of;
 use crate::decide::tests::world::World;
-use crate::event::{Event, EventAction, Severity};
+use crate::event::{Event, EventAction, EventAddress, Severity};
 use crate::evolve::{evolve, snapshot};
 use crate::fact::Fact;
 use crate::id::IncidentNumber;
@@ -27,6 +28,7 @@ use crate::incident::event_type::{EventType, IncidentEvent};
 use crate::incident::{Incident, LogEntryKind, ResolveReason, Status};
 use crate::notification::purpose::Purpose;
 use crate::notification::webhook::Scope;
+use crate::service::heartbeat::{Ping, PingKind};
 use crate::service::{Grouping, UrgencyRule};
 use crate::user::Urgency;
 
@@ -147,12 +149,17 @@ impl Outage {
                 digest.severity = Severity::Warning;
                 vec![input]
             }
+            ("ping" | "fail", _) => {
+                let kind = if action == "ping" { PingKind::Success } else { PingKind::Fail };
+                let address = EventAddress { intake: world.id(), seq: 0, index: 0 };
+                vec![Input::Ping(Ping { key: key_of(key), kind, at: world.now, address, detail: None })]
+            }
             ("undo", _) => vec![world.command(Some("ann"), Operation::Undo)],
             ("timeout", _) => {
                 world.now = world.now.plus(Duration::from_mins(30));
                 Vec::new()
             }
-            (_, None) => Vec::new(),
+            ("wait", _) | (_, None) => Vec::new(),
             ("note", Some(incident)) => {
                 self.notes += 1;
                 vec![world.command(

@@ -1,16 +1,15 @@
 //! A server that is cut off while the configuration changes.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::Outage;
 use crate::command::{Operation, ServiceChange};
-use crate::decide::input::Input;
-use crate::decide::outage::{LocalState, Revision, SyncPoint, merge};
-use crate::decide::tests::script_steps::{key_of, set_up};
-use crate::event::EventAddress;
+use crate::decide::outage::{LocalState, Revision, SyncPoint};
+use crate::decide::tests::script_steps::set_up;
 use crate::event::rule::RuleScope;
 use crate::evolve::snapshot;
-use crate::service::heartbeat::{Ping, PingKind};
+use crate::service::heartbeat::{Health, HeartbeatChange};
 
 #[test]
 fn servers_agree_on_the_later_configuration() {
@@ -90,12 +89,31 @@ fn incident_of_a_deleted_heartbeat_is_resolved() {
             let id = *world.state.heartbeats.keys().next().unwrap();
             world.accepts(None, Operation::DeleteHeartbeat { id });
         }
-        let address = EventAddress { intake: world.id(), seq: 0, index: 0 };
-        let ping = Ping { key: key_of("backup"), kind: PingKind::Fail, at: world.now, address, detail: None };
-        for change in outage.servers["a"].state.decide(&[Input::Ping(ping)], &[], world.now, true).changes {
-            world.state = merge(&world.state, &change, &[], world.now).state;
-        }
+        outage.run("a fail backup; a recover");
         assert_eq!(outage.incidents(), expected);
+    }
+}
+
+#[test]
+fn missed_heartbeat_is_checked_against_its_current_settings() {
+    let paused = HeartbeatChange { paused: Some(true), ..HeartbeatChange::default() };
+    let hourly = HeartbeatChange { period: Some(Duration::from_hours(1)), ..HeartbeatChange::default() };
+    for (change, step, incidents, health) in [
+        (&HeartbeatChange::default(), "a wait", "#101 level 1 x0", Health::Missed),
+        (&paused, "a wait", "#101 resolved x0", Health::New),
+        (&hourly, "a wait", "#101 resolved x0", Health::Up),
+        (&hourly, "a ping backup", "#101 resolved x0", Health::Up),
+        (&hourly, "a fail backup", "#101 level 1 x0", Health::Missed),
+    ] {
+        let mut outage = Outage::new();
+        set_up(&mut outage.world, "heartbeat", "backup 1m 5s");
+        outage.run("db ping backup; cut a");
+        let id = *outage.world.state.heartbeats.keys().next().unwrap();
+        outage.world.accepts(None, Operation::UpdateHeartbeat { id, change: Box::new(change.clone()) });
+        outage.run(&format!("{step}; {}a recover", "a wait; ".repeat(10)));
+        let beat = &outage.world.state.heartbeats[&id].beat;
+        assert_eq!((outage.incidents().as_str(), beat.health), (incidents, health), "{change:?}, {step}");
+        assert_eq!(beat.due_at > Some(outage.world.now), health == Health::Up, "{change:?}, {step}");
     }
 }
 
