@@ -79,6 +79,9 @@ pub struct Deps {
     pub metrics: Arc<dyn Fn() -> String + Send + Sync>,
 }
 
+/// How long a failed read of the archive waits for the server to notice a database outage.
+const OUTAGE_WAIT: std::time::Duration = std::time::Duration::from_secs(3);
+
 impl Deps {
     /// Whether the archive can be expected to respond. During a database outage, the views that responders need
     /// leave out archived incidents instead of failing.
@@ -95,6 +98,13 @@ impl Deps {
     ) -> Result<T, E> {
         let mut incidents = self.incidents.clone();
         let outage = async { incidents.wait_for(|state| state.outages.is_local()).await.is_ok() };
+        let read = async {
+            let result = read.await;
+            if result.is_err() && self.process.borrow().buffer.is_some() {
+                self.clock.sleep(OUTAGE_WAIT).await;
+            }
+            result
+        };
         tokio::select! {
             result = read => result,
             true = outage => Ok(T::default()),

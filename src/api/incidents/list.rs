@@ -66,7 +66,7 @@ async fn page(cx: &RequestContext) -> Result<(Vec<LoadedIncident>, Page), Error>
             if paging.count_total {
                 // An incident that is being archived is counted twice in the total, although it appears only once
                 // on the page.
-                total += cx.deps().archive.count(&filter).await?;
+                total += cx.deps().unless_outage(cx.deps().archive.count(&filter)).await?;
             }
             cx.deps().unless_outage(archived_rows(cx, &filter, sort, &live, end + 1)).await?
         }

@@ -299,3 +299,14 @@ fn database_drill_uses_buffer_without_paging_real_users() {
     assert!(!report.contains("outage pages sent: 0"), "{report}");
     assert_eq!(setup.emails("database").len(), 0);
 }
+
+#[test]
+fn note_finds_its_incident_by_key_as_the_database_fails() {
+    let database = Server::start();
+    let setup = Setup::new(database.new_url(), BUFFER);
+    open_incident(&setup.rig, "db1");
+
+    database.crash();
+    setup.run("pd note db1 'checking the database'");
+    assert_contains_all(&setup.run("pd show 1"), &["checking the database"]);
+}
