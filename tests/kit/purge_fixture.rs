@@ -25,7 +25,7 @@ use pd_pipeline::keyring::Keyring;
 use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::pacer::{self, Job, Pacer, Statuses};
 use pd_pipeline::purge::{self, Deps, Settings};
-use pd_pipeline::stage::{Body, Cursor, Handle, ProcessEnv, Replica, Stage, Status, Wakeup};
+use pd_pipeline::stage::{Body, Cursor, Handle, ProcessEnv, ReadBarrier, Replica, Stage, Status, Wakeup};
 use pd_store::archive::Archive;
 use pd_store::journal::{AppendResult, Entry, JournalName, JournalStore, ReadResult, Seq};
 use tokio::sync::{mpsc, watch};
@@ -106,10 +106,11 @@ fn handle<S: Stage>()
     let history = watch::channel(Arc::default()).1;
     let halt = mpsc::channel(1).0;
     let (_, synced_at) = watch::channel(Duration::ZERO);
+    let barrier = ReadBarrier::new(synced_at.clone(), Wakeup::default(), TestClock::new());
     (
         publish,
         publish_state,
-        Handle { view: Arc::default(), replica, state, status, synced_at, local, history, halt },
+        Handle { view: Arc::default(), replica, state, status, synced_at, barrier, local, history, halt },
         inputs,
     )
 }

@@ -24,8 +24,7 @@ use pd_pipeline::notify::transport::Transport;
 use pd_pipeline::pacer::{self, Job, Pacer};
 use pd_pipeline::purge;
 use pd_pipeline::stage::{
-    self, Handle, Loop, NoCrashMarker, PeerSettings, ProcessEnv, ReadBarrier, Replica, Settings, Sharing,
-    Stage, Wakeup,
+    self, Handle, Loop, NoCrashMarker, PeerSettings, ProcessEnv, Replica, Settings, Sharing, Stage, Wakeup,
 };
 use pd_store::archive::Archive;
 use pd_store::journal::{JournalName, JournalStore};
@@ -270,10 +269,10 @@ async fn run_process(simulation: Arc<SimulationRun>, machine: usize, process: Pr
         ids: Arc::clone(&env.ids),
         process: env.process,
         node: machine_name(machine).to_owned(),
-        wakeup: incidents_wakeup.clone(),
+        wakeup: incidents_wakeup,
         state: incidents.state.clone(),
         latest: Arc::new(LatestReplica {
-            barrier: ReadBarrier::new(incidents.synced_at.clone(), incidents_wakeup, Arc::clone(&env.clock)),
+            barrier: incidents.barrier.clone(),
             incidents: incidents.clone(),
             notify: notify.clone(),
         }),

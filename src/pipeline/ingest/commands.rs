@@ -121,7 +121,12 @@ impl CommandIntake {
         tokio::select! {
             biased;
             () = buffer.wait_for_local(true) => {}
-            result = storing => return result,
+            result = storing => {
+                if matches!(result, Ok(CommandResult::Done(_))) {
+                    buffer.let_peers_catch_up().await;
+                }
+                return result;
+            }
         }
         match buffer.execute(command).await {
             Some(result) => Ok(result),

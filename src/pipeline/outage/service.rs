@@ -28,6 +28,11 @@ impl Outage {
                 buffer.refresh().await;
                 Response::Status(self.status())
             }
+            Request::CatchUp => {
+                // The caller confirms its command either way, because the database has it.
+                let _ = self.deps.incidents.barrier.wait().await;
+                Response::Status(self.status())
+            }
             Request::Sync(request) => Response::Sync(Box::new(self.sync(request).await)),
             Request::Command { node, command } => Response::Command(self.execute(&node, *command).await),
             Request::Entry { log, seq } => Response::Entry(buffer.own_entry(log, seq).await),

@@ -19,6 +19,7 @@ use crate::ordered_watch::OrderedWatch;
 
 const PEERS_MAX: usize = 32;
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
+const BROADCAST_WAIT: Duration = Duration::from_millis(500);
 /// How long a peer counts as present after its last response. One lost call must not start a second pager.
 const PRESENT_FOR: Duration = Duration::from_secs(3);
 
@@ -153,6 +154,12 @@ impl Peers {
         let nodes = self.reachable();
         let responses = join_all(nodes.iter().map(|node| self.call(node, request(node), timeout))).await;
         responses.into_iter().flatten().collect()
+    }
+
+    /// Sends a request to every reachable peer while a client is waiting. Unlike a call that times out, giving up
+    /// early does not mark a slow peer as unreachable.
+    pub(crate) async fn broadcast(&self, request: &Request) {
+        within(&*self.0.clock, BROADCAST_WAIT, self.call_all(|_| request.clone(), STATUS_TIMEOUT)).await;
     }
 
     pub(crate) async fn call(

@@ -25,6 +25,8 @@ pub enum Request {
     Sync(SyncRequest),
     /// Asks the peer to fetch the latest changes before it responds.
     Refresh,
+    /// Asks the peer to read the database's latest decisions before it responds.
+    CatchUp,
     /// Asks the peer to decide a command on its local state. `node` is the caller.
     Command {
         node: String,

@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use super::publishers::View;
-use super::{Error, Replica, ReplicaHistory, Sharing, Stage, Status, Watchdog};
+use super::{Error, ReadBarrier, Replica, ReplicaHistory, Sharing, Stage, Status, Watchdog};
 
 /// The clock, randomness, stores and shutdown signal that a process provides to its stages.
 #[derive(Clone)]
@@ -106,6 +106,7 @@ pub struct Handle<S: Stage> {
     pub status: watch::Receiver<Status>,
     /// On a shared store, the replica has every entry that was appended before this monotonic time.
     pub synced_at: watch::Receiver<Duration>,
+    pub barrier: ReadBarrier,
     /// Accepts local inputs.
     pub local: mpsc::Sender<S::Input>,
     /// Past replicas, used to compare this process's state with that of other processes. Every process keeps its
@@ -144,6 +145,7 @@ impl<S: Stage> Clone for Handle<S> {
             view: Arc::clone(&self.view),
             status: self.status.clone(),
             synced_at: self.synced_at.clone(),
+            barrier: self.barrier.clone(),
             local: self.local.clone(),
             history: self.history.clone(),
             halt: self.halt.clone(),

@@ -21,8 +21,8 @@ use super::publishers::Publishers;
 use super::source::Sources;
 use super::wakeup::WakeReasons;
 use super::{
-    CrashMarker, Error, Handle, ProcessEnv, Replica, ReplicaHistory, Settings, Sharing, Stage, WakeReason,
-    Wakeup, WorkKind,
+    CrashMarker, Error, Handle, ProcessEnv, ReadBarrier, Replica, ReplicaHistory, Settings, Sharing, Stage,
+    WakeReason, Wakeup, WorkKind,
 };
 
 /// Maximum number of waiting local inputs.
@@ -108,6 +108,11 @@ impl<S: Stage> Loop<S> {
         let (local, local_receiver) = mpsc::channel(LOCAL_MAX);
         let (halt, halted) = mpsc::channel(1);
         let handle = Handle {
+            barrier: ReadBarrier::new(
+                publishers.synced_at.subscribe(),
+                wakeup.clone(),
+                Arc::clone(&env.clock),
+            ),
             synced_at: publishers.synced_at.subscribe(),
             replica: publishers.replica.subscribe(),
             state: publishers.state.subscribe(),

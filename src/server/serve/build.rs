@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use pd_pipeline::ingest::{Deps, Limits};
 use pd_pipeline::self_monitor::resource_health::ResourceHealth;
-use pd_pipeline::stage::{ProcessEnv, ReadBarrier};
+use pd_pipeline::stage::ProcessEnv;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -77,10 +77,7 @@ impl Server {
         let Stages { incidents, notify, wakeup, dispatcher, epoch, store_health, transports, buffer, tasks } =
             stages::build(&deps).await?;
 
-        let barrier = config
-            .store
-            .are_shared()
-            .then(|| ReadBarrier::new(incidents.synced_at.clone(), wakeup.clone(), Arc::clone(&env.clock)));
+        let barrier = config.store.are_shared().then(|| incidents.barrier.clone());
         let (publish_closed, closed) = watch::channel(None);
         let deps = Deps {
             store: Arc::clone(&stores.intakes),

@@ -11,7 +11,7 @@ use pd_kit::rig::paging::{entries, incident, open_and_page, user};
 
 use super::{BUFFER, Setup, is_saved_in_plain_text};
 use crate::outages::join;
-use crate::{TIMEOUT, configuration};
+use crate::{TIMEOUT, configuration, open_incident};
 
 /// The variants mostly wait for timers, so they share one test thread.
 #[test]
@@ -87,6 +87,36 @@ fn response_counts_even_if_the_paging_server_does_not_know_the_incident() {
     database.up();
     wait_for_recovery(&second);
     assert_contains_all(&second.ok(&["list"]), &["acknowledged", "disk of db1"]);
+}
+
+/// Adds a server, and waits until the first one has called it.
+fn add_peer(setup: &Setup, link: &Front) -> Rig {
+    let second = setup.add_server(&format!("{BUFFER}peer_url = 'http://{}'", link.address()));
+    setup.wait_for_output("pd status", "cannot reach two");
+    link.forward_to(&second.url());
+    second.wait_until("the servers are connected", TIMEOUT, || {
+        second.get("/health").status == 200 && !setup.try_run("pd status").contains("cannot reach two")
+    });
+    second
+}
+
+#[test]
+fn acknowledgment_survives_the_loss_of_its_server_and_the_database() {
+    let database = Server::start();
+    let link = Front::start();
+    let mut setup = Setup::new(database.new_url(), BUFFER);
+    let second = add_peer(&setup, &link);
+    open_incident(&setup.rig, "db1");
+
+    setup.run("pd ack 1");
+    database.freeze();
+    setup.rig.kill9();
+    database.crash();
+    assert_eq!(second.trigger("db2").header("pd-buffered"), "true");
+    second.wait_until("the peer has taken over", TIMEOUT, || {
+        String::from_utf8_lossy(&second.pd(&["list"]).stdout).contains("disk of db2")
+    });
+    assert_eq!(incident(&second, 1)["status"], "acknowledged");
 }
 
 #[test]
