@@ -44,24 +44,39 @@ struct Outage {
     cut_off: usize,
     /// Whether those machines cannot reach any other machine either.
     is_partitioned: bool,
-    has_crash: bool,
+    crash: Option<Crash>,
+}
+
+/// When one of the servers crashes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Crash {
+    WithDatabase,
+    DuringOutage,
 }
 
 impl Outage {
-    /// Each group of servers that can reach each other may page.
+    /// Each group of servers that can reach each other may page. A server that crashes with the database takes its
+    /// last decisions with it.
     fn copies_max(self) -> usize {
-        if self.is_partitioned { self.cut_off.max(2) } else { 1 }
+        if self.is_partitioned {
+            self.cut_off.max(2)
+        } else if self.crash == Some(Crash::WithDatabase) {
+            2
+        } else {
+            1
+        }
     }
 }
 
 pub(super) async fn run(run: Arc<SimulationRun>) {
     let rng = run.rng.fork();
-    let (cut_off, is_partitioned, has_crash) = *rng.pick(&[
-        (3, false, false),
-        (3, false, true),
-        (1, false, false),
-        (3, true, false),
-        (1, true, false),
+    let (cut_off, is_partitioned, crash) = *rng.pick(&[
+        (3, false, None),
+        (3, false, Some(Crash::WithDatabase)),
+        (3, false, Some(Crash::DuringOutage)),
+        (1, false, None),
+        (3, true, None),
+        (1, true, None),
     ]);
     let starts_at = rng.millis(30_000, 70_000);
     let outage = Outage {
@@ -69,7 +84,7 @@ pub(super) async fn run(run: Arc<SimulationRun>) {
         ends_at: starts_at + rng.millis(40_000, 170_000),
         cut_off,
         is_partitioned,
-        has_crash,
+        crash,
     };
     run.trace.log("outage", cut_off, || format!("{outage:?}"));
     for index in 0..ALERTS {
@@ -93,7 +108,9 @@ pub(super) async fn run(run: Arc<SimulationRun>) {
     }
     run.clock.sleep(outage.starts_at).await;
     set_cut_off(&run, 0..cut_off, true, is_partitioned);
-    if outage.has_crash {
+    if crash == Some(Crash::WithDatabase) {
+        process::crash(&run, rng.index(3));
+    } else if crash == Some(Crash::DuringOutage) {
         run.clock.sleep(rng.millis(15_000, 30_000)).await;
         // What a server does in its last moment is unknown to its peers. The random faults cover that case.
         while run.check(|check, _| check.buffers.last_activity) + seconds(2) > run.elapsed() {

@@ -46,7 +46,7 @@ const BOUNDARIES: &[(&str, &str, &[&str])] = &[
         &["ingest", "buffer", "intake_journal", "overload", "stage::Wakeup", "stage::WakeReason"],
     ),
     ("src/pipeline/buffer/", "crate::", &["buffer", "intake_journal", "ordered_watch", "overload", "peers"]),
-    ("src/pipeline/peers/", "crate::", &["ordered_watch", "peers"]),
+    ("src/pipeline/peers/", "crate::", &["intake_journal::Slot", "ordered_watch", "peers"]),
     // These crates must not refer to a specific database, so that the simulation can run all of their code.
     ("src/pipeline/", "pd_store::", &["archive", "journal"]),
     ("src/api/", "pd_store::", &["archive", "journal"]),

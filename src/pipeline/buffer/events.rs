@@ -13,8 +13,8 @@ use super::{Buffer, Incoming, Slot};
 use crate::intake_journal::BufferedEvents;
 use crate::peers::{BufferedEntry, Cursors, Request, Response};
 
-const RECENT_FOR: Duration = Duration::from_secs(30);
-const RECENT_BYTES_MAX: usize = 2 << 20;
+pub(super) const RECENT_FOR: Duration = Duration::from_secs(30);
+pub(super) const RECENT_BYTES_MAX: usize = 2 << 20;
 const PEER_READ_TIMEOUT: Duration = Duration::from_millis(800);
 
 /// The batches that this server has most recently stored in the database.
@@ -63,8 +63,7 @@ impl Buffer {
         });
         let Some((log, from)) = unread.flatten() else { return Ok(Vec::new()) };
         let describe = |(seq, entry): (u64, Entry)| {
-            let slot = self.with_log(log, |log| log.unconfirmed.get(&entry.id).copied()).flatten();
-            let stored_at = slot.map(|slot| (JournalName::intake_events(slot.intake), slot.seq));
+            let stored_at = self.with_log(log, |log| log.unconfirmed.get(&entry.id).copied()).flatten();
             BufferedEntry { log, seq: Seq(seq), entry, stored_at }
         };
         Ok((from.0..).zip(self.read(log, from).await?).map(describe).collect())
@@ -87,7 +86,7 @@ impl BufferedEvents for Buffer {
 
     fn find(&self, log: Uuid, seq: Seq) -> BoxFuture<'_, Option<Entry>> {
         Box::pin(async move {
-            let own = self.own_entry(log, seq).await;
+            let own = self.own_entry(log, seq).await.or_else(|| self.copy_of(Slot { intake: log, seq }));
             if own.is_some() || self.local().is_none_or(|local| local.state.intakes.contains_key(&log)) {
                 return own;
             }

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::shares::Shares;
-use crate::intake_journal;
+use crate::intake_journal::{self, Slot};
 use crate::overload::SourceId;
 
 /// Format of an entry that holds events, exactly as an intake would store them.
@@ -23,14 +23,6 @@ pub(super) const NOTE_FORMAT: u16 = 100;
 
 const NAME_PREFIX: &str = "buffer/";
 const READ_BYTES: usize = 256 << 10;
-
-/// A position in an intake's events journal in the shared store.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) struct Slot {
-    #[serde(rename = "door")]
-    pub(crate) intake: Uuid,
-    pub(crate) seq: Seq,
-}
 
 /// An attempt to append the events between the log's replay position and `until` to the shared store.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -1,10 +1,11 @@
 //! The outage buffer, which keeps events on the local disk while the shared store is unavailable. [`crate::outage`]
 //! sends pages for these events and later replays them.
 //!
-//! Suggested reading order: `log` and `shares` define what is stored, and this file writes it. `events` and `local`
-//! connect the buffer to paging. Read `blobs` and `saved_state` last.
+//! Suggested reading order: `log` and `shares` define what is stored, and this file writes it. `events`, `copies`
+//! and `local` connect the buffer to paging. Read `blobs` and `saved_state` last.
 
 mod blobs;
+mod copies;
 mod events;
 mod local;
 mod log;
@@ -26,6 +27,7 @@ use pd_store::journal::{AppendResult, Entry, Error, FailureKind, JournalStore, S
 use tokio::sync::{mpsc, watch};
 use uuid::Uuid;
 
+use self::copies::Copies;
 use self::events::RecentBatches;
 use self::log::NOTE_FORMAT;
 use self::saved_state::SavedState;
@@ -36,8 +38,9 @@ use crate::peers::Peers;
 pub(crate) use self::blobs::{Blob, Blobs, OUTAGE_BASE};
 pub(crate) use self::local::LocalRequest;
 pub use self::local::LocalView;
-pub(crate) use self::log::{Attempt, EVENTS_FORMAT, Log, Note, RecordedPage, Slot, count_events};
+pub(crate) use self::log::{Attempt, EVENTS_FORMAT, Log, Note, RecordedPage, count_events};
 pub(crate) use self::saved_state::{drop_old_tokens, restore_saved};
+pub(crate) use crate::intake_journal::Slot;
 
 /// How long the replay is still considered to be running after it last made progress.
 const REPLAY_PAUSE_MAX: Duration = Duration::from_secs(10);
@@ -83,6 +86,7 @@ struct Shared {
     observed: Mutex<Observed>,
     peers: Peers,
     recent: Mutex<RecentBatches>,
+    copies: Mutex<Copies>,
     local: OrderedWatch<Option<LocalView>>,
     requests: mpsc::Sender<LocalRequest>,
     incoming: tokio::sync::Mutex<mpsc::Receiver<LocalRequest>>,
@@ -136,6 +140,7 @@ impl Buffer {
         Ok(Self(Arc::new(Shared {
             peers,
             recent: Mutex::default(),
+            copies: Mutex::default(),
             local: OrderedWatch::default(),
             requests,
             incoming: incoming.into(),

@@ -239,7 +239,11 @@ impl Task {
         while let Some(mut waiting) = self.next_batch().await {
             match self.deps.usable_buffer().filter(|_| self.kind == JournalKind::Events).cloned() {
                 Some(buffer) => self.write_or_buffer(waiting, &buffer).await,
-                None => drop(self.write(&mut waiting, OnFailure::Reject).await),
+                None => {
+                    if let Ok(Some((slot, _))) = self.write(&mut waiting, OnFailure::Reject).await {
+                        confirm(waiting, slot);
+                    }
+                }
             }
         }
     }
@@ -280,11 +284,15 @@ impl Task {
         });
     }
 
-    /// Writes one entry, and sends the result to all of its callers.
+    /// Writes one entry, and returns its slot and body. Returns `None` if the callers have been sent an error.
     ///
     /// # Errors
     /// Returns an error only with [`OnFailure::GiveUp`], in which case the callers have not been sent a result.
-    async fn write(&mut self, waiting: &mut Vec<Input>, on_failure: OnFailure) -> Result<(), Error> {
+    async fn write(
+        &mut self,
+        waiting: &mut Vec<Input>,
+        on_failure: OnFailure,
+    ) -> Result<Option<(Slot, Bytes)>, Error> {
         let mut body = Vec::with_capacity(waiting.iter().map(|input| input.record.len()).sum());
         for input in waiting.iter() {
             body.extend_from_slice(&input.record);
@@ -301,7 +309,7 @@ impl Task {
                             return Err(error);
                         }
                         reject(waiting, &IngestError::Store(error.to_string()));
-                        return Ok(());
+                        return Ok(None);
                     }
                 },
             };
@@ -315,24 +323,11 @@ impl Task {
                     let sources = waiting.iter().flat_map(|input| (0..input.count).map(|_| input.source));
                     self.admission.stored(intake, seq, sources);
                     self.deps.wake(WakeReason::Intakes);
-                    if let Some(buffer) =
-                        self.deps.buffer.as_ref().filter(|_| on_failure == OnFailure::GiveUp)
-                        && waiting.iter().any(|input| input.may_buffer)
-                    {
-                        buffer.note_stored(Slot { intake, seq }, body);
-                    }
-                    let mut index = 0;
-                    for input in waiting.drain(..) {
-                        // Ignore a send error. It means that the client has stopped waiting, and will retry with
-                        // the same key.
-                        let _ = input.reply.send(Ok(Written { intake, seq, index }));
-                        index += input.count;
-                    }
-                    return Ok(());
+                    return Ok(Some((Slot { intake, seq }, body)));
                 }
                 // The intake was closed because it was idle for too long. Continue with a new one.
                 WriteResult::Closed => self.intake = None,
-                WriteResult::Failed => return Ok(()),
+                WriteResult::Failed => return Ok(None),
                 WriteResult::Unavailable(error) => return Err(error),
             }
         }
@@ -442,5 +437,14 @@ impl Task {
 fn reject(waiting: &mut Vec<Input>, error: &IngestError) {
     for input in waiting.drain(..) {
         let _ = input.reply.send(Err(error.clone()));
+    }
+}
+
+fn confirm(waiting: Vec<Input>, Slot { intake, seq }: Slot) {
+    let mut index = 0;
+    for input in waiting {
+        // Ignore a send error. It means that the client has stopped waiting, and will retry with the same key.
+        let _ = input.reply.send(Ok(Written { intake, seq, index }));
+        index += input.count;
     }
 }

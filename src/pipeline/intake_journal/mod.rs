@@ -10,10 +10,12 @@
 mod index;
 mod raw_events;
 mod record;
+mod slot;
 
 pub use index::IntakeRegistration;
 pub use raw_events::{BufferedEvents, RawEvents, event_in_entry};
 pub use record::{Head, PingHead, Record, encode, lines, records};
+pub use slot::Slot;
 
 /// Format version of the entries that this release writes to intake journals.
 pub const FORMAT: u16 = 1;

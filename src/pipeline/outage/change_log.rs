@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use pd_domain::decide::outage::{Change, ChangeKey, LocalState, SyncPoint};
+use pd_store::journal::Seq;
 use uuid::Uuid;
 
 use crate::peers::Cursors;
@@ -58,8 +59,7 @@ impl ChangeLog {
 
     pub(super) fn advance(&mut self, cursors: Cursors) {
         for (log, next) in cursors {
-            let cursor = self.cursors.entry(log).or_default();
-            *cursor = next.max(*cursor);
+            advance_cursor(&mut self.cursors, log, next);
         }
     }
 
@@ -72,4 +72,9 @@ impl ChangeLog {
         }
         (changes, version)
     }
+}
+
+pub(super) fn advance_cursor(cursors: &mut Cursors, log: Uuid, next: Seq) {
+    let cursor = cursors.entry(log).or_default();
+    *cursor = next.max(*cursor);
 }

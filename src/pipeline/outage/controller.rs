@@ -107,6 +107,7 @@ impl Controller {
             if !(is_busy || is_last_round) || !incoming.is_empty() {
                 within(&*clock, TICK, incoming.recv_many(&mut requests, usize::MAX)).await;
             }
+            buffer.drop_processed_copies(|journal| self.outage.deps.incidents.consumed(journal));
             self.store = self.detector.observe(&self.outage.deps);
             is_busy = match self.current.take().or_else(|| self.begin()) {
                 Some(current) => self.step(current, requests).await,

@@ -16,13 +16,14 @@ use pd_domain::notify::Fact as NotifyFact;
 use pd_domain::notify::input::Input as NotifyInput;
 use pd_domain::span::Span;
 use pd_domain::user::Channel;
+use pd_store::journal::JournalName;
 use pd_wire::buffer::Mode;
 use uuid::Uuid;
 
 use super::Outage;
-use super::change_log::ChangeLog;
+use super::change_log::{ChangeLog, advance_cursor};
 use super::checkpoints::{Checkpoints, Saved};
-use crate::buffer::{EVENTS_FORMAT, LocalRequest, LocalView};
+use crate::buffer::{EVENTS_FORMAT, LocalRequest, LocalView, Slot};
 use crate::incidents::{quarantine_event, read_events};
 use crate::peers::{BufferedEntry, Cursors, PeerStatus, Request, Response, SyncRequest};
 
@@ -226,8 +227,9 @@ impl Local {
         let events_from = wants_events.then(|| self.outage.changes.lock().cursors.clone());
         let mut entries = Vec::new();
         if let Some(cursors) = &events_from {
+            entries = buffer.orphaned_copies();
             match buffer.undecided(cursors).await {
-                Ok(own) => entries = own,
+                Ok(own) => entries.extend(own),
                 Err(error) => buffer.note_disk_result(&Err(error)),
             }
         }
@@ -279,11 +281,12 @@ impl Local {
         let mut latest = BTreeMap::new();
         let mut events = Vec::new();
         for BufferedEntry { log, seq, entry, stored_at } in entries {
-            let cursor = cursors.entry(log).or_default();
-            let is_decided = seq < *cursor
-                || stored_at
-                    .is_some_and(|(journal, seq)| self.outage.deps.incidents.consumed(&journal) > seq);
-            *cursor = seq.next().max(*cursor);
+            let is_decided = cursors.get(&log) > Some(&seq)
+                || stored_at.is_some_and(|slot| self.is_decided(slot, &cursors));
+            advance_cursor(&mut cursors, log, seq.next());
+            if let Some(slot) = stored_at {
+                advance_cursor(&mut cursors, slot.intake, slot.seq.next());
+            }
             if is_decided || entry.format != EVENTS_FORMAT {
                 continue;
             }
@@ -296,6 +299,14 @@ impl Local {
         }
         events.sort_by_key(|(at, _)| *at);
         (events.into_iter().map(|(_, input)| input).collect(), cursors)
+    }
+
+    /// Whether stored events were decided before the outage, or from their copy. Not every batch is copied, so an
+    /// intake's cursor says nothing about the others.
+    fn is_decided(&self, slot: Slot, cursors: &Cursors) -> bool {
+        let deps = &self.outage.deps;
+        deps.incidents.consumed(&JournalName::intake_events(slot.intake)) > slot.seq
+            || (cursors.get(&slot.intake) > Some(&slot.seq) && deps.buffer.copy_of(slot).is_some())
     }
 
     fn record_outcomes(&mut self) {

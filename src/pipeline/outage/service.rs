@@ -33,6 +33,10 @@ impl Outage {
                 let _ = self.deps.incidents.barrier.wait().await;
                 Response::Status(self.status())
             }
+            Request::KeepCopy(slot, entry) => {
+                buffer.keep_copy(slot, entry);
+                Response::Status(self.status())
+            }
             Request::Sync(request) => Response::Sync(Box::new(self.sync(request).await)),
             Request::Command { node, command } => Response::Command(self.execute(&node, *command).await),
             Request::Entry { log, seq } => Response::Entry(buffer.own_entry(log, seq).await),

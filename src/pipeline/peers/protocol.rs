@@ -10,8 +10,9 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::{StoreCall, StoreResult};
+use crate::intake_journal::Slot;
 
-/// For each server's buffer log, the first entry that has not been decided during the outage.
+/// For each buffer log or intake, the first entry that has not been decided during the outage.
 pub type Cursors = BTreeMap<Uuid, Seq>;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -27,6 +28,8 @@ pub enum Request {
     Refresh,
     /// Asks the peer to read the database's latest decisions before it responds.
     CatchUp,
+    /// Gives the peer a copy of events that the caller has just stored in the database.
+    KeepCopy(Slot, Entry),
     /// Asks the peer to decide a command on its local state. `node` is the caller.
     Command {
         node: String,
@@ -104,12 +107,12 @@ pub struct SyncResponse {
     pub events: Vec<BufferedEntry>,
 }
 
-/// An entry of a buffer log.
+/// An entry of a buffer log, or a copy of an intake's entry.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct BufferedEntry {
     pub log: Uuid,
     pub seq: Seq,
     pub entry: Entry,
     /// Where the database may have stored the same events.
-    pub stored_at: Option<(JournalName, Seq)>,
+    pub stored_at: Option<Slot>,
 }

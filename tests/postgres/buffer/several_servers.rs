@@ -11,7 +11,7 @@ use pd_kit::rig::paging::{entries, incident, open_and_page, user};
 
 use super::{BUFFER, Setup, is_saved_in_plain_text};
 use crate::outages::join;
-use crate::{TIMEOUT, configuration, open_incident};
+use crate::{TIMEOUT, configuration, open_incident, triggered};
 
 /// The variants mostly wait for timers, so they share one test thread.
 #[test]
@@ -117,6 +117,28 @@ fn acknowledgment_survives_the_loss_of_its_server_and_the_database() {
         String::from_utf8_lossy(&second.pd(&["list"]).stdout).contains("disk of db2")
     });
     assert_eq!(incident(&second, 1)["status"], "acknowledged");
+}
+
+#[test]
+fn stored_event_survives_the_loss_of_its_server_and_the_database() {
+    let database = Server::start();
+    let link = Front::start();
+    let mut setup = Setup::new(database.new_url(), BUFFER);
+    let second = add_peer(&setup, &link);
+
+    assert_eq!(setup.rig.trigger("db1").status, 202);
+    database.freeze();
+    setup.rig.kill9();
+    database.crash();
+    second.wait_until("the peer has the incident", TIMEOUT, || {
+        String::from_utf8_lossy(&second.pd(&["list"]).stdout).contains("disk of db1")
+    });
+    second.ok(&["ack", "db1"]);
+
+    database.up();
+    wait_for_recovery(&second);
+    assert_contains_all(&second.ok(&["list"]), &["acknowledged", "disk of db1"]);
+    assert_eq!(triggered(&second), "");
 }
 
 #[test]

@@ -10,7 +10,7 @@ use pd_base::mutants::{self, Mutant};
 use pd_store::journal::Seq;
 use uuid::Uuid;
 
-use super::{Input, OnFailure, Task, Written, reject};
+use super::{Input, OnFailure, Task, Written, confirm, reject};
 use crate::buffer::{APPEND_TIMEOUT, Buffer, Incoming, Slot};
 use crate::ingest::{Deps, IngestError, registration};
 
@@ -23,22 +23,26 @@ impl Task {
             return self.buffer(waiting, None, buffer).await;
         }
         let known_problem = self.deps.store_problem();
-        let (reason, unconfirmed) =
-            match known_problem {
-                Some(reason) => (reason, None),
-                None => {
-                    let clock = Arc::clone(&self.deps.clock);
-                    let reason =
-                        match within(&*clock, APPEND_TIMEOUT, self.write(&mut waiting, OnFailure::GiveUp))
-                            .await
-                        {
-                            Some(Ok(())) => return,
-                            Some(Err(error)) => error.to_string(),
-                            None => "the database is not responding".to_owned(),
-                        };
-                    (reason, self.intake.map(|intake| Slot { intake, seq: self.next }))
-                }
-            };
+        let (reason, unconfirmed) = match known_problem {
+            Some(reason) => (reason, None),
+            None => {
+                let clock = Arc::clone(&self.deps.clock);
+                let writing = self.write(&mut waiting, OnFailure::GiveUp);
+                let reason = match within(&*clock, APPEND_TIMEOUT, writing).await {
+                    Some(Ok(Some((slot, body)))) => {
+                        if waiting.iter().any(|input| input.may_buffer) {
+                            buffer.note_stored(slot, body.clone());
+                            buffer.copy_to_peers(self.deps.process, slot, body, waiting.len()).await;
+                        }
+                        return confirm(waiting, slot);
+                    }
+                    Some(Ok(None)) => return,
+                    Some(Err(error)) => error.to_string(),
+                    None => "the database is not responding".to_owned(),
+                };
+                (reason, self.intake.map(|intake| Slot { intake, seq: self.next }))
+            }
+        };
         // Abandon the intake, so that nothing else is appended to its journal. The replay will close that journal
         // to find out whether the unconfirmed slot was written.
         self.intake = None;
