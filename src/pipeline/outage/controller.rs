@@ -185,8 +185,7 @@ impl Controller {
         if current.is_leader && !was_leader {
             tracing::warn!("paging without the database");
             self.publish_status(Some(current));
-            current.local.fetch(false).await;
-            current.local.take_over();
+            current.local.take_over().await;
         } else if was_leader && !current.is_leader {
             tracing::info!("leaving paging to another server");
         }

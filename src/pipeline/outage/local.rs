@@ -20,9 +20,9 @@ use pd_store::journal::JournalName;
 use pd_wire::buffer::Mode;
 use uuid::Uuid;
 
-use super::Outage;
 use super::change_log::{ChangeLog, advance_cursor};
 use super::checkpoints::{Checkpoints, Saved};
+use super::{Outage, saved_incidents};
 use crate::buffer::{EVENTS_FORMAT, LocalRequest, LocalView, Slot};
 use crate::incidents::{quarantine_event, read_events};
 use crate::peers::{BufferedEntry, Cursors, PeerStatus, Request, Response, SyncRequest};
@@ -112,7 +112,14 @@ impl Local {
     }
 
     /// Takes over paging.
-    pub(super) fn take_over(&mut self) {
+    pub(super) async fn take_over(&mut self) {
+        self.fetch(false).await;
+        if !self.state.has_stored_incidents() {
+            match saved_incidents::load(&self.outage.deps).await {
+                Ok(changes) => self.merge(changes, Cursors::new()),
+                Err(error) => tracing::error!(%error, "cannot load the incidents from before the outage"),
+            }
+        }
         self.resume_pages();
         let now = self.now();
         let deps = &self.outage.deps;
@@ -222,7 +229,7 @@ impl Local {
     }
 
     /// Merges the peers' changes, and returns the events that are waiting on any server if `wants_events` is set.
-    pub(super) async fn fetch(&mut self, wants_events: bool) -> Vec<BufferedEntry> {
+    async fn fetch(&mut self, wants_events: bool) -> Vec<BufferedEntry> {
         let buffer = self.outage.deps.buffer.clone();
         let events_from = wants_events.then(|| self.outage.changes.lock().cursors.clone());
         let mut entries = Vec::new();

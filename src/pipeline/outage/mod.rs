@@ -4,7 +4,8 @@
 //! Suggested reading order:
 //!
 //! 1. `controller` follows an outage from start to end, using `detector` and `election`.
-//! 2. `local` runs the rules, and records what they change in `change_log` and `checkpoints`.
+//! 2. `local` runs the rules, and records what they change in `change_log` and `checkpoints`. After a restart, it
+//!    may start from `saved_incidents`.
 //! 3. `service` and `routing` deal with the other servers.
 //! 4. `recovery`, `replay` and `report` run once the store is back.
 
@@ -19,12 +20,13 @@ mod recovery;
 mod replay;
 mod report;
 mod routing;
+mod saved_incidents;
 mod service;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{BoxFuture, join};
+use futures_util::future::{BoxFuture, join, join3};
 use pd_base::backoff::Backoff;
 use pd_base::mutex::Mutex;
 use pd_domain::access::actor::Actor;
@@ -93,10 +95,15 @@ impl Outage {
         let controller = Controller::open(Arc::clone(&outage)).await;
         let shared = Arc::clone(&outage);
         let task = async move {
+            let background = join3(
+                routing::run(&shared),
+                shared.deps.buffer.keep_configuration_saved(),
+                saved_incidents::keep_current(&shared.deps),
+            );
             tokio::select! {
                 biased;
                 () = controller.run() => {}
-                _ = join(routing::run(&shared), shared.deps.buffer.keep_configuration_saved()) => {}
+                _ = background => {}
             }
         };
         (outage, Box::pin(task))

@@ -310,3 +310,31 @@ fn note_finds_its_incident_by_key_as_the_database_fails() {
     setup.run("pd note db1 'checking the database'");
     assert_contains_all(&setup.run("pd show 1"), &["checking the database"]);
 }
+
+#[test]
+fn incident_can_be_escalated_after_its_only_server_fails_with_the_database() {
+    let database = Server::start();
+    let mut setup = Setup::new(database.new_url(), BUFFER);
+    setup.run(
+        "pd user create 'Eve <eve@example.org>'; pd policy create both dana eve
+        pd service set default --policy both; pd service create last-change --policy both",
+    );
+    open_incident(&setup.rig, "db1");
+    setup.wait_until_saved("last-change");
+    setup.wait_until_saved("disk of db1");
+    // The text is in the file just before its copy is complete, which a later copy proves.
+    open_incident(&setup.rig, "db2");
+    setup.wait_until_saved("disk of db2");
+
+    setup.rig.kill9();
+    database.crash();
+    setup.rig.listen().unwrap();
+    setup.wait_for_output("pd list", "disk of db1");
+    setup.run("pd escalate 1");
+    setup.wait_for_output("pd log 1", "Notified Eve");
+
+    database.up();
+    wait_for_recovery(&setup.rig);
+    assert_eq!(triggered(&setup.rig).lines().count(), 2, "{}", triggered(&setup.rig));
+    assert_eq!(setup.run("pd log 1").matches("Notified Eve").count(), 1);
+}
