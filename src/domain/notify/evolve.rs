@@ -347,6 +347,9 @@ fn forget_page(state: &mut State, id: PageId) {
         return;
     };
     let number = page.number;
+    if page.reached && page.purpose.escalates() && state.has_format_8() {
+        transfer::remember_reached(state, id);
+    }
     state.pages.remove(&id);
     state.by_incident.remove(&(number, id));
 }

@@ -39,6 +39,8 @@ pub enum Record {
     MessageNotes(u64),
     /// A recently sent notification. Since format 8.
     Sent(SentNotification),
+    /// A recently finished page that reached its user. Since format 8.
+    Reached(PageId),
 }
 
 /// Returns the state as records, in the order that [`restore`] requires.
@@ -61,16 +63,16 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> {
     let waiting = format.into_iter().chain(std::iter::once(totals)).chain(pages).chain(messages);
     let notes = Some(state.message_notes).filter(|notes| *notes > 0).map(Record::MessageNotes);
     let sent = state.recently_sent.iter().cloned().map(Record::Sent);
-    waiting.chain(windows).chain(hours).chain(paged).chain(notes).chain(sent)
+    let reached = state.recently_reached.iter().copied().map(Record::Reached);
+    waiting.chain(windows).chain(hours).chain(paged).chain(notes).chain(sent).chain(reached)
 }
 
 /// Returns the state without its pages and notifications. Only the data that affects later messages remains, such
 /// as bundling windows and hourly counts.
 pub(crate) fn without_pages(state: &State) -> State {
-    restore(
-        records(state)
-            .filter(|record| !matches!(record, Record::Page(..) | Record::Message(..) | Record::Sent(_))),
-    )
+    restore(records(state).filter(|record| {
+        !matches!(record, Record::Page(..) | Record::Message(..) | Record::Sent(_) | Record::Reached(_))
+    }))
 }
 
 /// Rebuilds a state from its records.
@@ -89,6 +91,7 @@ pub fn restore(records: impl IntoIterator<Item = Record>) -> State {
             Record::RankWindow(queue, rank, end) => start_window(&mut state, queue, rank, end),
             Record::MessageNotes(notes) => state.message_notes = notes,
             Record::Sent(sent) => state.recently_sent.push_back(sent),
+            Record::Reached(page) => state.recently_reached.push_back(page),
             Record::Hour(queue, hour) => set_hour(&mut state, queue, hour),
             Record::Paged(source, to, at) => {
                 state.last_paged.insert((source, to), at);

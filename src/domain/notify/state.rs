@@ -52,6 +52,9 @@ pub struct State {
     /// The latest messages on channels that cannot deduplicate, oldest first. A server that was cut off may bring back
     /// an unsent copy of one. Since format 8.
     pub recently_sent: Vector<SentNotification>,
+    /// The latest finished pages that reached their users, oldest first. The database may fail before the incidents
+    /// stage has read their results. Since format 8.
+    pub recently_reached: Vector<PageId>,
     /// The sequence number of the latest message note.
     pub message_notes: u64,
     /// Totals since the installation was created.

@@ -104,6 +104,13 @@ pub(super) fn remember_if_sent(
     }
 }
 
+pub(super) fn remember_reached(state: &mut State, id: PageId) {
+    state.recently_reached.push_back(id);
+    if state.recently_reached.len() > RECENTLY_SENT_MAX {
+        state.recently_reached.pop_front();
+    }
+}
+
 /// Keeps a message that was not delivered from counting as having reached its recipient.
 pub(super) fn forget_receipt(state: &mut State, receipt: &str) {
     for sent in state.recently_sent.iter_mut() {

@@ -230,6 +230,7 @@ impl LocalState {
                 let result = match self.notify.pages.get(&pending.id) {
                     Some(page) if page.settled => page.reached,
                     Some(_) => continue,
+                    None if self.notify.recently_reached.contains(&pending.id) => true,
                     None => {
                         page::resume(&mut draft, incident.number, std::slice::from_ref(pending));
                         false
