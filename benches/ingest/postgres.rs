@@ -61,11 +61,11 @@ pub(crate) fn run(options: &Options) -> bool {
     ratios[0] >= 1.0 && space <= 3.0
 }
 
-/// Returns whether the outage buffer costs at most 3% of the throughput. Each round measures one server with the
-/// buffer and one without, in alternating order.
+/// Returns whether the outage buffer costs at most 3% of the throughput. Each round measures a pair of servers with
+/// the buffer and a pair without, in alternating order. The first server of each pair gets the events.
 pub(crate) fn buffer_overhead(options: &Options) -> bool {
     let (primary, _standby) = Server::pair();
-    let rigs = ["", "[buffer]\nenabled = true"].map(|config| start(&primary, config).0);
+    let pairs = ["", "[buffer]\nenabled = true"].map(|config| start_pair(&primary, config));
     let rate = |rig: &Rig| {
         let end = End::After(options.seconds);
         let one_key = plan(options.connections, &rig.context().address, server::template(rig), end);
@@ -77,7 +77,7 @@ pub(crate) fn buffer_overhead(options: &Options) -> bool {
     for round in 0..options.rounds {
         let mut rates = [0.0; 2];
         for index in if round % 2 == 0 { [0, 1] } else { [1, 0] } {
-            rates[index] = rate(&rigs[index]);
+            rates[index] = rate(&pairs[index][0]);
         }
         figure("events per second, without and with the buffer", format!("{:.0} {:.0}", rates[0], rates[1]));
         ratios.push(rates[1] / rates[0]);
@@ -97,6 +97,18 @@ fn start(primary: &Server, extra_config: &str) -> (Rig, String) {
     rig.up();
     server::wait_done(&rig, TIMEOUT);
     (rig, schema)
+}
+
+fn start_pair(primary: &Server, extra_config: &str) -> [Rig; 2] {
+    let (first, schema) = start(primary, extra_config);
+    let url = url(&[primary.address], &schema);
+    let mut second = Rig::prepare(&format!("node = 'second'\n[store]\ndefault = {url:?}\n{extra_config}"));
+    second.add_arguments(&["--key-file", first.data().join("key").to_str().unwrap()]);
+    second.use_credentials_of(first.context());
+    second.use_terminal();
+    second.up();
+    server::wait_done(&second, TIMEOUT);
+    [first, second]
 }
 
 /// Measures prepared inserts, one per transaction, using the same number of connections as the server's load test.
