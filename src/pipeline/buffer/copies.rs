@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use super::events::{RECENT_BYTES_MAX, RECENT_FOR};
 use super::{Buffer, EVENTS_FORMAT, Slot};
-use crate::peers::{BufferedEntry, Request};
+use crate::peers::{BufferedEntry, Cursors, Request};
 
 /// All clients together wait for the peers for at most `1 / TIME_SHARE` of the time, so a flood is only partly copied.
 const TIME_SHARE: u32 = 50;
@@ -74,12 +74,17 @@ impl Buffer {
         });
     }
 
-    /// Returns the copies whose senders are gone. A server that is still present buffers its own events.
-    pub(crate) fn orphaned_copies(&self) -> Vec<BufferedEntry> {
+    /// Returns the undecided copies whose senders are gone. A server that is still present buffers its own events.
+    pub(crate) fn orphaned_copies(&self, position: u64, cursors: &Cursors) -> Vec<BufferedEntry> {
         let present = self.0.peers.present();
         let mut orphaned = Vec::new();
+        // A peer that has read further knows better which events were processed, and offers its own copies.
+        if present.iter().any(|peer| peer.synced.position > position) {
+            return orphaned;
+        }
         for (&slot, ReceivedCopy { entry, .. }) in &self.0.copies.lock().received {
-            if !present.iter().any(|peer| peer.process == entry.writer) {
+            let is_decided = cursors.get(&slot.intake) > Some(&slot.seq);
+            if !is_decided && !present.iter().any(|peer| peer.process == entry.writer) {
                 orphaned.push(BufferedEntry {
                     log: slot.intake,
                     seq: slot.seq,

@@ -234,7 +234,7 @@ impl Local {
         let events_from = wants_events.then(|| self.outage.changes.lock().cursors.clone());
         let mut entries = Vec::new();
         if let Some(cursors) = &events_from {
-            entries = buffer.orphaned_copies();
+            entries = buffer.orphaned_copies(self.state.synced.position, cursors);
             match buffer.undecided(cursors).await {
                 Ok(own) => entries.extend(own),
                 Err(error) => buffer.note_disk_result(&Err(error)),

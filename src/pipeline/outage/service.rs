@@ -80,10 +80,11 @@ impl Outage {
     async fn sync(&self, request: SyncRequest) -> SyncResponse {
         let buffer = &self.deps.buffer;
         // Once this server has the store again, it replays its events itself.
-        let events = match request.events_from.as_ref().filter(|_| buffer.local().is_some()) {
-            Some(cursors) => buffer.undecided(cursors).await.unwrap_or_default(),
-            None => Vec::new(),
-        };
+        let mut events = Vec::new();
+        if let Some(cursors) = request.events_from.as_ref().filter(|_| buffer.local().is_some()) {
+            events = buffer.orphaned_copies(self.status().synced.position, cursors);
+            events.extend(buffer.undecided(cursors).await.unwrap_or_default());
+        }
         let status = self.status();
         let mut log = self.changes.lock();
         let since = request.version.filter(|(id, _)| *id == log.id).map_or(0, |(_, version)| version);
