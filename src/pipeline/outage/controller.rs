@@ -156,6 +156,9 @@ impl Controller {
             return self.recover(current, requests).await;
         }
         deps.buffer.buffer_unprocessed(|journal| deps.incidents.consumed(journal)).await;
+        if *self.outage.surveyed_at.lock() >= current.began {
+            current.local.restore_saved_incidents().await;
+        }
         self.elect(&mut current).await;
         let (mode, work) =
             if current.is_leader { (Mode::Paging, Work::Paging) } else { (Mode::Standby, Work::Nothing) };

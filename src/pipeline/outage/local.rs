@@ -57,6 +57,7 @@ pub(super) struct Local {
     /// Whether incidents have been merged since their pages were last checked. A peer's copy from before the outage
     /// may lack a page that had not reached its notify stage.
     has_unchecked_pages: bool,
+    has_restored: bool,
     view_version: u64,
 }
 
@@ -106,20 +107,30 @@ impl Local {
             synced_peers: Vec::new(),
             contested_since: None,
             has_unchecked_pages: false,
+            has_restored: false,
             // Each server has its own range, so that a client cannot resume one server's stream on another.
             view_version: (1 << 52) | (env.ids.random() >> 44 << 32),
+        }
+    }
+
+    /// Falls back on this server's saved incidents if no server has the database's. Each one adds its own, because they
+    /// may have stopped at different times.
+    pub(super) async fn restore_saved_incidents(&mut self) {
+        let deps = &self.outage.deps;
+        let can_peer_help = deps.buffer.peers().present().iter().any(|peer| peer.synced.position > 0);
+        if self.has_restored || self.state.has_stored_incidents() || can_peer_help {
+            return;
+        }
+        self.has_restored = true;
+        match saved_incidents::load(deps).await {
+            Ok(changes) => self.merge(changes, Cursors::new()),
+            Err(error) => tracing::error!(%error, "cannot load the incidents from before the outage"),
         }
     }
 
     /// Takes over paging.
     pub(super) async fn take_over(&mut self) {
         self.fetch(false).await;
-        if !self.state.has_stored_incidents() {
-            match saved_incidents::load(&self.outage.deps).await {
-                Ok(changes) => self.merge(changes, Cursors::new()),
-                Err(error) => tracing::error!(%error, "cannot load the incidents from before the outage"),
-            }
-        }
         self.resume_pages();
         let now = self.now();
         let deps = &self.outage.deps;

@@ -105,6 +105,7 @@ impl Outage {
                 () = controller.run() => {}
                 _ = background => {}
             }
+            saved_incidents::save_now(&shared.deps).await;
         };
         (outage, Box::pin(task))
     }

@@ -1,5 +1,6 @@
-//! Brings a server up to date that lost the database earlier than its peer did.
+//! Brings a server up to date that lost the database earlier than its peer did, or that has restarted without it.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,13 +14,14 @@ use crate::decide::Decision;
 use crate::decide::draft::Draft;
 use crate::evolve::snapshot::{self, Record};
 use crate::id::UserId;
-use crate::incident::Incident;
+use crate::incident::{Incident, Status};
 use crate::state::State;
 
 /// How far a state may lag behind the database, including the difference between two clocks.
 const LAG_MAX: Duration = Duration::from_secs(5);
 /// Servers that lose the database at the same moment notice it well within this time.
 const OUTDATED_AFTER: Duration = Duration::from_secs(30);
+const SAVED_MESSAGES_MAX: usize = 100;
 
 /// How much a server had read when it lost the database.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -90,6 +92,32 @@ impl LocalState {
             missed.extend(incidents.filter_map(|incident| self.copy_of(incident.number)));
         }
         missed
+    }
+
+    /// Returns what a server needs to continue the current incidents after a restart, most important first. Those
+    /// resolved after `resolved_since` are included, because a peer may have saved them as open.
+    pub fn work_in_progress(&self, resolved_since: Timestamp) -> impl Iterator<Item = Change> {
+        let mut messages = Vec::new();
+        for (user, sent) in &self.incidents.conversations.messages {
+            messages.extend(sent.iter().map(|message| (*user, message)));
+        }
+        // A reply refers to its user's latest message, so no message may be kept without the later ones.
+        messages.sort_by_key(|(_, message)| Reverse(message.at));
+        messages.truncate(SAVED_MESSAGES_MAX);
+
+        let newest_first = || self.incidents.incidents.values().rev();
+        let triggered = newest_first().filter(|incident| incident.status == Status::Triggered);
+        let acknowledged = newest_first().filter(|incident| incident.status == Status::Acknowledged);
+        let resolved = newest_first()
+            .filter(move |incident| !incident.is_open() && incident.updated_at > resolved_since);
+        let incidents = triggered
+            .chain(acknowledged)
+            .chain(resolved)
+            .filter_map(|incident| self.copy_of(incident.number));
+        messages
+            .into_iter()
+            .map(|(user, message)| Change::Message(user, Arc::clone(message)))
+            .chain(incidents)
     }
 }
 

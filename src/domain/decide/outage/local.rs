@@ -248,16 +248,6 @@ impl LocalState {
         *self.archived != ArchivedIncidents::default()
     }
 
-    /// Returns the incidents that still have someone to page, newest first. An outdated copy of any other incident
-    /// would silence the next trigger of its alert.
-    pub fn escalating_incidents(&self) -> impl Iterator<Item = Change> {
-        let escalating = self.incidents.incidents.values().rev().filter(|incident| {
-            let has_pages_left = incident.escalation.next_at.is_some() || !incident.escalation.reached;
-            escalation::is_triggered(incident) && incident.hold.is_none() && has_pages_left
-        });
-        escalating.filter_map(|incident| self.copy_of(incident.number))
-    }
-
     pub fn copy_of(&self, number: IncidentNumber) -> Option<Change> {
         let incident = Arc::clone(self.incidents.incidents.get(&number)?);
         Some(Change::Incident(IncidentCopy {

@@ -1,4 +1,4 @@
-//! A page that is between the two stages when the database fails.
+//! Work that is in progress when the database fails.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::{LIVE_INTAKE, Outage};
 use crate::decide::outage::{LocalState, SyncPoint};
 use crate::event::EventAction;
+use crate::evolve::snapshot;
 use crate::id::IncidentNumber;
 use crate::incident::CancelReason;
 use crate::notify::state::Page;
@@ -54,4 +55,21 @@ fn copy_that_lacks_a_pending_page_does_not_cancel_it() {
     let copy = outage.servers["a"].state.copy_of(number).unwrap();
     let merged = database.merge(&copy, outage.world.now).state;
     assert_eq!(merged.notify.pages_of(Some(number)).count(), 1);
+}
+
+#[test]
+fn restarted_servers_agree_on_the_later_saved_incidents() {
+    let mut outage = Outage::new();
+    let began = outage.world.now;
+    outage.run("db trigger x; db trigger y; cut a; db ack x; db close y; db trigger z; cut b");
+    let configuration = snapshot::restore(snapshot::configuration_records(&outage.world.state));
+    let empty = LocalState::new(Arc::new(configuration), Arc::default(), SyncPoint::default());
+    for order in [["a", "b"], ["b", "a"]] {
+        let mut restarted = empty.detach("a", outage.world.now, 0);
+        for change in order.iter().flat_map(|node| outage.servers[node].state.work_in_progress(began)) {
+            restarted = restarted.merge(&change, outage.world.now).state;
+        }
+        let statuses = restarted.incidents.incidents.values().map(|incident| incident.status.as_str());
+        assert_eq!(Vec::from_iter(statuses), ["acknowledged", "resolved", "triggered"]);
+    }
 }
