@@ -165,7 +165,9 @@ fn apply(
         }
         (EventAction::Acknowledge, Some(at @ AlertPosition { number, .. })) => {
             draft.flush_repeats(number);
-            if source_order::is_stale_acknowledge(draft, at, event) {
+            if source_order::is_stale_acknowledge(draft, at, event)
+                || replay::was_opened_later(draft, at, event)
+            {
                 return draft.leave_unapplied(integration, event, Reason::Outdated);
             }
             note_assumptions(draft, number, integration, event);
@@ -173,7 +175,8 @@ fn apply(
         }
         (EventAction::Resolve, Some(at @ AlertPosition { number, index })) => {
             draft.flush_repeats(number);
-            if position == Position::Unknown && source_order::is_stale_resolve(draft, at, event) {
+            let is_stale = position == Position::Unknown && source_order::is_stale_resolve(draft, at, event);
+            if is_stale || replay::has_later_trigger(draft, at, event) {
                 replay::page_if_fired_again(draft, at, event);
                 return draft.leave_unapplied(integration, event, Reason::Outdated);
             }

@@ -77,6 +77,28 @@ pub(super) fn skip_if_handled(
     Some(alert)
 }
 
+/// Whether the alert has a trigger from an outage that was accepted after this resolve. The trigger will be skipped
+/// when it is read, so it could not open the alert again.
+pub(super) fn has_later_trigger(draft: &Draft, position: AlertPosition, resolve: &Event) -> bool {
+    handled_triggers(draft, position).any(|handled| is_later(handled, handled.latest_at, resolve))
+}
+
+/// Whether an outage opened the alert after this event was accepted, so that the event means an earlier alert.
+pub(super) fn was_opened_later(draft: &Draft, position: AlertPosition, event: &Event) -> bool {
+    handled_triggers(draft, position)
+        .any(|handled| handled.alert == position && is_later(handled, handled.first_at, event))
+}
+
+fn handled_triggers(draft: &Draft, position: AlertPosition) -> impl Iterator<Item = &HandledTriggers> {
+    let alert = draft.state.alert(position).into_iter();
+    alert.flat_map(|(_, alert)| draft.state.outages.triggers_of(alert.integration, &alert.dedup_key))
+}
+
+/// Within one millisecond, a trigger that has not been read yet is the later event.
+fn is_later(handled: &HandledTriggers, triggered_at: Timestamp, event: &Event) -> bool {
+    triggered_at > event.accepted_at || (triggered_at == event.accepted_at && handled.pending > 0)
+}
+
 /// The server that handled a trigger may have had outdated rules. Pages if the right ones would have been louder.
 pub(super) fn correct_outdated_rules(
     draft: &mut Draft,

@@ -66,8 +66,10 @@ proptest! {
         after in prop::collection::vec("(a|b|c|db) (resolve|resolve|ack) [xyz]|a tells [bc]|b tells [ac]|c tells [ab]", 0..8),
         first in "[abc]",
         is_grouped: bool,
+        is_source_ordered: bool,
     ) {
         let mut outage = Outage::new();
+        outage.is_source_ordered = is_source_ordered;
         if is_grouped {
             outage.group_alerts();
         }
@@ -86,8 +88,10 @@ proptest! {
         steps in prop::collection::vec("(a|b|c|db) (trigger|trigger|resolve|ack|close|note|timeout) [xy]|(a|b|c|db) (trigger|trigger|resolve|close|ack|snooze) x|(a tells [bc]|b tells [ac]|c tells [ab]|[abc] tells db)", 1..14),
         first in "[abc]",
         is_grouped: bool,
+        is_source_ordered: bool,
     ) {
         let mut outage = Outage::new();
+        outage.is_source_ordered = is_source_ordered;
         if is_grouped {
             outage.group_alerts();
         }
