@@ -128,8 +128,11 @@ impl Controller {
         let now = self.outage.monotonic();
         let failed_at = self.detector.last_progress();
         let mut synced = self.sync_point();
+        // A server that was frozen notices its last progress only when it wakes up.
+        let synced_at = *deps.incidents.synced_at.borrow();
+        let current_at = if synced_at.is_zero() { failed_at } else { failed_at.min(synced_at) };
         let age =
-            if synced.position == 0 { deps.buffer.saved_state_age() } else { now.checked_sub(failed_at) };
+            if synced.position == 0 { deps.buffer.saved_state_age() } else { now.checked_sub(current_at) };
         synced.at = synced.at.minus(age.unwrap_or_default());
         let base =
             LocalState::new(deps.buffer.last_known_state(), Arc::clone(&deps.notify.state.borrow()), synced);
