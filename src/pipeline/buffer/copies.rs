@@ -42,7 +42,8 @@ impl Buffer {
         let entry = Entry { id: self.0.ids.uuid(at), writer, at, format: EVENTS_FORMAT, body };
         self.0.peers.broadcast(&Request::KeepCopy(slot, entry)).await;
         let waited = self.0.clock.monotonic().saturating_sub(began).mul_f64(clients as f64);
-        self.0.copies.lock().repaid_at = repaid_at + waited.min(BURST) * TIME_SHARE;
+        // One slow call must not use up the time for the following events.
+        self.0.copies.lock().repaid_at = repaid_at + waited.min(BURST / 4) * TIME_SHARE;
     }
 
     pub(crate) fn keep_copy(&self, slot: Slot, entry: Entry) {

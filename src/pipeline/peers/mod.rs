@@ -19,7 +19,6 @@ use crate::ordered_watch::OrderedWatch;
 
 const PEERS_MAX: usize = 32;
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
-const BROADCAST_WAIT: Duration = Duration::from_millis(500);
 /// How long a peer counts as present after its last response. One lost call must not start a second pager.
 const PRESENT_FOR: Duration = Duration::from_secs(3);
 
@@ -156,10 +155,10 @@ impl Peers {
         responses.into_iter().flatten().collect()
     }
 
-    /// Sends a request to every reachable peer while a client is waiting. Unlike a call that times out, giving up
-    /// early does not mark a slow peer as unreachable.
+    /// Sends a request to every reachable peer while a client is waiting. A peer that hangs delays only the first
+    /// client, because it then counts as unreachable.
     pub(crate) async fn broadcast(&self, request: &Request) {
-        within(&*self.0.clock, BROADCAST_WAIT, self.call_all(|_| request.clone(), STATUS_TIMEOUT)).await;
+        self.call_all(|_| request.clone(), STATUS_TIMEOUT).await;
     }
 
     pub(crate) async fn call(
