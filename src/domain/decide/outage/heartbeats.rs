@@ -5,6 +5,7 @@ use pd_base::time::Timestamp;
 use crate::access::actor::Agent;
 use crate::decide::draft::Draft;
 use crate::decide::events;
+use crate::decide::services::heartbeat;
 use crate::event::DedupKey;
 use crate::event::source_order::CLOCK_SKEW_MAX;
 use crate::fact::Fact;
@@ -19,9 +20,7 @@ pub(super) fn merge(draft: &mut Draft, id: HeartbeatId, theirs: &HeartbeatState)
     if !draft.state.outages.is_local() {
         if is_false_alarm(&ours, theirs, draft.now) {
             beat.health = Health::Up;
-            if let Some(&number) = draft.state.open_keys.get(&(ours.service, DedupKey::for_heartbeat(id))) {
-                events::resolve(draft, number, Agent::Service(ours.service), ResolveReason::Requested);
-            }
+            heartbeat::resolve_incident(draft, Agent::Service(ours.service), &ours);
         }
         if let Some(due_at) = deadline(&ours, &beat).filter(|_| beat.health == Health::Up) {
             let extended = beat.due_at.filter(|_| beat.is_extended);
@@ -46,7 +45,9 @@ fn is_false_alarm(ours: &Heartbeat, theirs: &HeartbeatState, now: Timestamp) -> 
         return false;
     }
     let latest = std::cmp::max_by_key(&ours.beat, theirs, |beat| beat.last.as_ref().map(|ping| ping.at));
-    ours.paused || deadline(ours, latest) > Some(now.plus(CLOCK_SKEW_MAX))
+    // A start ping moves the deadline even if the job is already late.
+    let has_finished = latest.last.as_ref().is_some_and(|ping| ping.kind != PingKind::Start);
+    ours.paused || (has_finished && deadline(ours, latest) > Some(now.plus(CLOCK_SKEW_MAX)))
 }
 
 /// Returns the deadline under the heartbeat's settings, if the last ping alone determines it.

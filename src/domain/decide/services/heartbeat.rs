@@ -130,7 +130,7 @@ pub(crate) fn delete(draft: &mut Draft, by: Agent, id: HeartbeatId) -> Result<Co
     Ok(CommandOutput::Changed)
 }
 
-fn resolve_incident(draft: &mut Draft, by: Agent, heartbeat: &Heartbeat) {
+pub(crate) fn resolve_incident(draft: &mut Draft, by: Agent, heartbeat: &Heartbeat) {
     let open =
         draft.state.open_keys.get(&(heartbeat.service, DedupKey::for_heartbeat(heartbeat.id))).copied();
     if let Some(number) = open {

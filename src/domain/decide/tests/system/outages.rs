@@ -161,8 +161,12 @@ impl Outage {
                 digest.severity = Severity::Warning;
                 vec![input]
             }
-            ("ping" | "fail", _) => {
-                let kind = if action == "ping" { PingKind::Success } else { PingKind::Fail };
+            ("ping" | "start" | "fail", _) => {
+                let kind = match action {
+                    "ping" => PingKind::Success,
+                    "start" => PingKind::Start,
+                    _ => PingKind::Fail,
+                };
                 let address = EventAddress { intake: world.id(), seq: 0, index: 0 };
                 vec![Input::Ping(Ping { key: key_of(key), kind, at: world.now, address, detail: None })]
             }

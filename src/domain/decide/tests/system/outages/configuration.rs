@@ -118,6 +118,21 @@ fn missed_heartbeat_is_checked_against_its_current_settings() {
 }
 
 #[test]
+fn late_start_does_not_resolve_a_missed_heartbeat() {
+    let mut outage = Outage::new();
+    set_up(&mut outage.world, "heartbeat", "backup 1m 5s");
+    let id = *outage.world.state.heartbeats.keys().next().unwrap();
+    let change =
+        HeartbeatChange { max_runtime: Some(Some(Duration::from_hours(1))), ..HeartbeatChange::default() };
+    outage.world.accepts(None, Operation::UpdateHeartbeat { id, change: Box::new(change) });
+
+    outage.run(&format!("db ping backup; cut a; {}a start backup; a recover", "a wait; ".repeat(10)));
+    assert_eq!(outage.incidents(), "#101 level 1 x0");
+    outage.run("db ping backup");
+    assert_eq!(outage.incidents(), "#101 resolved x0");
+}
+
+#[test]
 fn replay_uses_the_settings_from_when_the_event_arrived() {
     let set_silence = |outage: &mut Outage, kind: &str, is_on: bool| match (kind, is_on) {
         ("disable", _) => {
