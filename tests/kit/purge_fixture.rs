@@ -110,7 +110,18 @@ fn handle<S: Stage>()
     (
         publish,
         publish_state,
-        Handle { view: Arc::default(), replica, state, status, synced_at, barrier, local, history, halt },
+        Handle {
+            view: Arc::default(),
+            recent_entries: Arc::default(),
+            replica,
+            state,
+            status,
+            synced_at,
+            barrier,
+            local,
+            history,
+            halt,
+        },
         inputs,
     )
 }

@@ -16,13 +16,14 @@ use pd_base::backoff::Backoff;
 use pd_base::clock::within;
 use pd_domain::decide::outage::{LocalState, Revision, SyncPoint};
 use pd_domain::span::Span;
+use pd_store::journal::Seq;
 use pd_wire::buffer::Mode;
 
 use super::checkpoints::Checkpoints;
 use super::detector::{Detector, Store};
 use super::local::{Local, Work};
 use super::recovery::Recovery;
-use super::{Outage, TICK, election};
+use super::{Outage, TICK, election, notify_backlog};
 use crate::buffer::LocalRequest;
 use crate::peers::PeerStatus;
 
@@ -134,8 +135,8 @@ impl Controller {
         let age =
             if synced.position == 0 { deps.buffer.saved_state_age() } else { now.checked_sub(current_at) };
         synced.at = synced.at.minus(age.unwrap_or_default());
-        let base =
-            LocalState::new(deps.buffer.last_known_state(), Arc::clone(&deps.notify.state.borrow()), synced);
+        let notify = notify_backlog::state_at(deps, Seq(synced.position), usize::MAX);
+        let base = LocalState::new(deps.buffer.last_known_state(), notify, synced);
         tracing::warn!("cannot reach the database; continuing from the last known state");
         Some(Current::new(
             Local::begin(&self.outage, &base),

@@ -4,8 +4,8 @@
 //! Suggested reading order:
 //!
 //! 1. `controller` follows an outage from start to end, using `detector` and `election`.
-//! 2. `local` runs the rules, and records what they change in `change_log` and `checkpoints`. After a restart, it
-//!    may start from `saved_incidents`.
+//! 2. `local` runs the rules, and records what they change in `change_log` and `checkpoints`. It starts from the
+//!    stages' states and `notify_backlog`, or after a restart from `saved_incidents`.
 //! 3. `service` and `routing` deal with the other servers.
 //! 4. `recovery`, `replay` and `report` run once the store is back.
 
@@ -15,6 +15,7 @@ mod controller;
 mod detector;
 mod election;
 mod local;
+mod notify_backlog;
 mod outcomes;
 mod recovery;
 mod replay;
@@ -26,7 +27,7 @@ mod service;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{BoxFuture, join, join3};
+use futures_util::future::{BoxFuture, join, join4};
 use pd_base::backoff::Backoff;
 use pd_base::mutex::Mutex;
 use pd_domain::access::actor::Actor;
@@ -95,9 +96,10 @@ impl Outage {
         let controller = Controller::open(Arc::clone(&outage)).await;
         let shared = Arc::clone(&outage);
         let task = async move {
-            let background = join3(
+            let background = join4(
                 routing::run(&shared),
                 shared.deps.buffer.keep_configuration_saved(),
+                notify_backlog::keep(&shared.deps),
                 saved_incidents::keep_current(&shared.deps),
             );
             tokio::select! {

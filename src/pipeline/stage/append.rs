@@ -152,6 +152,7 @@ impl<S: Stage> Loop<S> {
         (inputs, local_count): (usize, usize),
     ) {
         self.record_local_work(&body, &state);
+        self.publishers.recent_entries.lock().insert(self.replica.next, entry);
         self.replica.state = Arc::new(state);
         self.replica.advance(entry.id, &body.cursors, &body.dropped);
         self.record_history();

@@ -139,6 +139,7 @@ impl<S: Stage> Loop<S> {
     /// the entry consumed any inputs.
     pub(super) fn apply(&mut self, entry: &Entry, read_at: Duration) -> Result<bool, Error> {
         let timers = self.due_timers();
+        self.publishers.recent_entries.lock().insert(self.replica.next, entry);
         let body = self.replica.apply(&self.journal, entry)?;
         if let Sharing::Shared(peer_settings) = &self.settings.sharing
             && entry.writer != self.env.process

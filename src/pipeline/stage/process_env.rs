@@ -6,6 +6,7 @@ use std::time::Duration;
 use pd_base::backoff::Backoff;
 use pd_base::clock::SharedClock;
 use pd_base::ids::SharedIds;
+use pd_base::mutex::Mutex;
 use pd_domain::system::budget::Budget;
 use pd_store::journal::{ENTRY_BYTES_MAX, JournalName, JournalStore, Seq, StoreRole};
 use tokio::sync::{mpsc, watch};
@@ -13,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use super::publishers::View;
+use super::recent_entries::RecentEntries;
 use super::{Error, ReadBarrier, Replica, ReplicaHistory, Sharing, Stage, Status, Watchdog};
 
 /// The clock, randomness, stores and shutdown signal that a process provides to its stages.
@@ -112,6 +114,7 @@ pub struct Handle<S: Stage> {
     /// Past replicas, used to compare this process's state with that of other processes. Every process keeps its
     /// replicas at the same positions. The history is empty if this is the only process.
     pub history: watch::Receiver<Arc<ReplicaHistory<S>>>,
+    pub recent_entries: Arc<Mutex<RecentEntries>>,
     /// Sending an error stops the stage and signals that its state must not be used.
     pub halt: mpsc::Sender<Error>,
 }
@@ -148,6 +151,7 @@ impl<S: Stage> Clone for Handle<S> {
             barrier: self.barrier.clone(),
             local: self.local.clone(),
             history: self.history.clone(),
+            recent_entries: Arc::clone(&self.recent_entries),
             halt: self.halt.clone(),
         }
     }

@@ -4,8 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use pd_base::mutex::Mutex;
 use tokio::sync::watch;
 
+use super::recent_entries::RecentEntries;
 use super::{Replica, ReplicaHistory, Stage, Status};
 
 pub(super) struct Publishers<S: Stage> {
@@ -15,6 +17,7 @@ pub(super) struct Publishers<S: Stage> {
     pub(super) status: watch::Sender<Status>,
     pub(super) synced_at: watch::Sender<Duration>,
     pub(super) history: watch::Sender<Arc<ReplicaHistory<S>>>,
+    pub(super) recent_entries: Arc<Mutex<RecentEntries>>,
 }
 
 /// See [`Handle::view`](super::Handle::view()).
@@ -62,6 +65,7 @@ impl<S: Stage> Publishers<S> {
             status: watch::Sender::new(Status { next: replica.next, ..Status::default() }),
             synced_at: watch::Sender::new(Duration::ZERO),
             history: watch::Sender::new(Arc::default()),
+            recent_entries: Arc::default(),
         }
     }
 }

@@ -119,6 +119,7 @@ impl<S: Stage> Loop<S> {
             view: Arc::clone(&publishers.view),
             status: publishers.status.subscribe(),
             history: publishers.history.subscribe(),
+            recent_entries: Arc::clone(&publishers.recent_entries),
             local,
             halt,
         };

@@ -99,6 +99,22 @@ pub fn refers_to_unknown(state: &State, command: &Command) -> bool {
     matches!(execute_for(&mut draft, command.actor, &command.operation), Err(Rejection::NotFound { .. }))
 }
 
+/// Lets a notify state read the facts that were on their way to it when the database failed.
+///
+/// Escalation pages are left to [`LocalState::resume_pages`], because the incident knows whether they were sent.
+pub fn catch_up_notify(
+    state: &Arc<notify::state::State>,
+    mut unread: Vec<Fact>,
+    now: Timestamp,
+) -> Arc<notify::state::State> {
+    unread.retain(|fact| !matches!(fact, Fact::UserPaged(paged) if paged.purpose.escalates()));
+    if unread.is_empty() {
+        return Arc::clone(state);
+    }
+    let inputs: Vec<_> = unread.into_iter().map(NotifyInput::Incidents).collect();
+    Arc::new(notify::decide::decide_within(state, &inputs, now, INPUTS_ONLY).state)
+}
+
 impl LocalState {
     pub fn new(incidents: Arc<State>, notify: Arc<notify::state::State>, synced: SyncPoint) -> Self {
         Self { incidents, notify, synced, configuration_synced: synced, archived: Arc::default() }

@@ -21,5 +21,5 @@ mod timelines;
 pub use self::archived::ArchivedIncidents;
 pub use self::catch_up::{Configuration, Revision, SyncPoint};
 pub use self::change::{Change, ChangeKey, IncidentCopy};
-pub use self::local::{LocalState, Step, check_operation, refers_to_unknown};
+pub use self::local::{LocalState, Step, catch_up_notify, check_operation, refers_to_unknown};
 pub use self::merge::merge;
