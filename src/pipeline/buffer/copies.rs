@@ -1,89 +1,149 @@
-//! Keeps copies of the events that peers have just stored. If a server fails together with the database, nobody else
-//! could page for its last events. The copies are only in memory and are never replayed, because the database has them.
+//! Copies what a server has just stored to its peers and its disk. If it fails together with the database, nobody could
+//! otherwise page for its last events. The copies are never replayed, because the database has them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::join;
+use pd_base::clock::within;
+use pd_base::mutex::Mutex;
 use pd_store::journal::{Entry, JournalName, Seq};
+use tokio::sync::{mpsc, oneshot};
 use uuid::Uuid;
 
 use super::events::{RECENT_BYTES_MAX, RECENT_FOR};
-use super::{Buffer, EVENTS_FORMAT, Slot};
+use super::{Buffer, EVENTS_FORMAT, Slot, Throttle};
 use crate::peers::{BufferedEntry, Cursors, Request};
 
-/// All clients together wait for the peers for at most `1 / TIME_SHARE` of the time, so a flood is only partly copied.
+/// All clients together wait for a kind of copy for about `1 / TIME_SHARE` of the time, so a flood is only partly copied.
 const TIME_SHARE: u32 = 50;
 /// How much waiting a quiet intake can save up for a burst.
 const BURST: Duration = Duration::from_millis(500);
+const SAVE_TIMEOUT: Duration = Duration::from_secs(1);
+/// Once this many requests are waiting for the disk, as when it hangs, further ones do not wait.
+const SAVE_REQUESTS_MAX: usize = 16;
 
-#[derive(Default)]
+/// Dropped once the server's latest events and incidents are on its disk.
+type SaveRequest = oneshot::Sender<()>;
+
 pub(super) struct Copies {
-    received: BTreeMap<Slot, ReceivedCopy>,
-    /// When the time spent on sending copies will be back within its share, in monotonic time.
-    repaid_at: Duration,
+    kept: Mutex<BTreeMap<Slot, KeptCopy>>,
+    peer_throttle: Mutex<Throttle>,
+    disk_throttle: Mutex<Throttle>,
+    request_save: mpsc::Sender<SaveRequest>,
+    save_requests: tokio::sync::Mutex<mpsc::Receiver<SaveRequest>>,
 }
 
-struct ReceivedCopy {
+/// A batch that a peer or an earlier process has stored.
+struct KeptCopy {
     entry: Entry,
-    received_at: Duration,
+    /// In monotonic time. No copy expires during an outage.
+    expires_at: Duration,
     /// Whether the state has had the copy's intake. Once that is gone again, all its events have been processed.
     was_intake_known: bool,
 }
 
-impl Buffer {
-    pub(crate) async fn copy_to_peers(&self, writer: Uuid, slot: Slot, body: Bytes, clients: usize) {
-        let began = self.0.clock.monotonic();
-        let repaid_at = self.0.copies.lock().repaid_at.max(began);
-        if repaid_at > began + BURST * TIME_SHARE || self.0.peers.reachable().is_empty() {
-            return;
+impl Copies {
+    pub(super) fn new() -> Self {
+        let (request_save, save_requests) = mpsc::channel(SAVE_REQUESTS_MAX);
+        Self {
+            kept: Mutex::default(),
+            peer_throttle: Mutex::new(Throttle::new(BURST * TIME_SHARE)),
+            disk_throttle: Mutex::new(Throttle::new(BURST * TIME_SHARE)),
+            request_save,
+            save_requests: save_requests.into(),
         }
-        let at = self.now();
-        let entry = Entry { id: self.0.ids.uuid(at), writer, at, format: EVENTS_FORMAT, body };
-        self.0.peers.broadcast(&Request::KeepCopy(slot, entry)).await;
-        let waited = self.0.clock.monotonic().saturating_sub(began).mul_f64(clients as f64);
-        // One slow call must not use up the time for the following events.
-        self.0.copies.lock().repaid_at = repaid_at + waited.min(BURST / 4) * TIME_SHARE;
+    }
+}
+
+impl Buffer {
+    /// Copies a stored batch of events, while `clients` wait for its confirmation.
+    pub(crate) async fn copy_batch(&self, writer: Uuid, slot: Slot, body: Bytes, clients: usize) {
+        let entry = Entry { writer, ..self.entry(EVENTS_FORMAT, body) };
+        self.note_stored(slot, entry.clone());
+        let request = Request::KeepCopy(slot, entry);
+        let to_peers =
+            self.throttled(&self.0.copies.peer_throttle, clients, self.0.peers.broadcast(&request));
+        let to_disk = self.throttled(&self.0.copies.disk_throttle, clients, self.wait_until_saved());
+        join(to_peers, to_disk).await;
     }
 
+    /// Waits until the peers and the disk have what the database has decided, so that an incident that was just
+    /// acknowledged does not page after a crash.
+    pub(crate) async fn copy_command_result(&self) {
+        join(self.0.peers.broadcast(&Request::CatchUp), self.wait_until_saved()).await;
+    }
+
+    async fn throttled(&self, throttle: &Mutex<Throttle>, clients: usize, copy: impl Future<Output = ()>) {
+        let began = self.0.clock.monotonic();
+        if !throttle.lock().allows(began) {
+            return;
+        }
+        copy.await;
+        let waited = self.0.clock.monotonic().saturating_sub(began).mul_f64(clients as f64);
+        // One slow call must not use up the time for the following events.
+        throttle.lock().charge(began, waited.min(BURST / 4) * TIME_SHARE);
+    }
+
+    async fn wait_until_saved(&self) {
+        let (request, saved) = oneshot::channel();
+        if self.0.copies.request_save.try_send(request).is_ok() {
+            within(&*self.0.clock, SAVE_TIMEOUT, saved).await;
+        }
+    }
+
+    /// Returns the requests that wait for the disk, or none after `timeout`.
+    pub(crate) async fn next_save_requests(&self, timeout: Duration) -> Vec<SaveRequest> {
+        let mut incoming = self.0.copies.save_requests.lock().await;
+        let mut requests = Vec::new();
+        within(&*self.0.clock, timeout, incoming.recv_many(&mut requests, SAVE_REQUESTS_MAX)).await;
+        requests
+    }
+
+    /// Keeps a peer's batch until it has been processed.
     pub(crate) fn keep_copy(&self, slot: Slot, entry: Entry) {
         // Without the database, this server could not tell when the events have been processed.
         if self.local().is_some() {
             return;
         }
         let was_intake_known = self.0.live_state.borrow().intakes.contains_key(&slot.intake);
-        let received = &mut self.0.copies.lock().received;
-        let bytes: usize = received.values().map(|copy| copy.entry.body.len()).sum();
+        let expires_at = self.0.clock.monotonic() + RECENT_FOR;
+        let mut kept = self.0.copies.kept.lock();
+        let bytes: usize = kept.values().map(|copy| copy.entry.body.len()).sum();
         if bytes < RECENT_BYTES_MAX {
-            received.insert(
-                slot,
-                ReceivedCopy { entry, received_at: self.0.clock.monotonic(), was_intake_known },
-            );
+            kept.insert(slot, KeptCopy { entry, expires_at, was_intake_known });
         }
+    }
+
+    /// Keeps an earlier process's batch until the current outage ends.
+    pub(crate) fn restore_copy(&self, slot: Slot, entry: Entry) {
+        let copy = KeptCopy { entry, expires_at: Duration::ZERO, was_intake_known: false };
+        self.0.copies.kept.lock().insert(slot, copy);
     }
 
     pub(crate) fn drop_processed_copies(&self, consumed: impl Fn(&JournalName) -> Seq) {
         let state = self.last_known_state();
         let is_outage = self.local().is_some();
         let now = self.0.clock.monotonic();
-        self.0.copies.lock().received.retain(|slot, copy| {
+        self.0.copies.kept.lock().retain(|slot, copy| {
             let is_intake_known = state.intakes.contains_key(&slot.intake);
             let is_processed = consumed(&JournalName::intake_events(slot.intake)) > slot.seq
                 || (copy.was_intake_known && !is_intake_known);
             copy.was_intake_known = is_intake_known;
-            !is_processed && (is_outage || now < copy.received_at + RECENT_FOR)
+            !is_processed && (is_outage || now < copy.expires_at)
         });
     }
 
     /// Returns the undecided copies whose senders are gone. A server that is still present buffers its own events.
-    pub(crate) fn orphaned_copies(&self, position: u64, cursors: &Cursors) -> Vec<BufferedEntry> {
+    pub(super) fn orphaned_copies(&self, position: u64, cursors: &Cursors) -> Vec<BufferedEntry> {
         let present = self.0.peers.present();
         let mut orphaned = Vec::new();
         // A peer that has read further knows better which events were processed, and offers its own copies.
         if present.iter().any(|peer| peer.synced.position > position) {
             return orphaned;
         }
-        for (&slot, ReceivedCopy { entry, .. }) in &self.0.copies.lock().received {
+        for (&slot, KeptCopy { entry, .. }) in &*self.0.copies.kept.lock() {
             let is_decided = cursors.get(&slot.intake) > Some(&slot.seq);
             if !is_decided && !present.iter().any(|peer| peer.process == entry.writer) {
                 orphaned.push(BufferedEntry {
@@ -98,6 +158,6 @@ impl Buffer {
     }
 
     pub(crate) fn copy_of(&self, slot: Slot) -> Option<Entry> {
-        Some(self.0.copies.lock().received.get(&slot)?.entry.clone())
+        Some(self.0.copies.kept.lock().get(&slot)?.entry.clone())
     }
 }

@@ -4,7 +4,6 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use pd_store::journal::{Entry, Error, JournalName, Seq};
 use uuid::Uuid;
@@ -20,20 +19,34 @@ const PEER_READ_TIMEOUT: Duration = Duration::from_millis(800);
 /// The batches that this server has most recently stored in the database.
 #[derive(Default)]
 pub(super) struct RecentBatches {
-    batches: VecDeque<(Duration, Slot, Bytes)>,
+    batches: VecDeque<(Duration, Slot, Entry)>,
     bytes: usize,
 }
 
+impl RecentBatches {
+    fn unprocessed(&self, now: Duration, consumed: impl Fn(&JournalName) -> Seq) -> Vec<(Slot, Entry)> {
+        let unprocessed = self.batches.iter().filter(|(stored_at, slot, _)| {
+            now <= *stored_at + RECENT_FOR && consumed(&JournalName::intake_events(slot.intake)) <= slot.seq
+        });
+        unprocessed.map(|(_, slot, entry)| (*slot, entry.clone())).collect()
+    }
+}
+
 impl Buffer {
-    pub(crate) fn note_stored(&self, slot: Slot, body: Bytes) {
+    pub(super) fn note_stored(&self, slot: Slot, entry: Entry) {
         let mut recent = self.0.recent.lock();
-        recent.bytes += body.len();
-        recent.batches.push_back((self.0.clock.monotonic(), slot, body));
+        recent.bytes += entry.body.len();
+        recent.batches.push_back((self.0.clock.monotonic(), slot, entry));
         while recent.bytes > RECENT_BYTES_MAX
             && let Some((_, _, oldest)) = recent.batches.pop_front()
         {
-            recent.bytes -= oldest.len();
+            recent.bytes -= oldest.body.len();
         }
+    }
+
+    /// Returns the batches that this server has stored, and the incidents stage has yet to process.
+    pub(crate) fn unprocessed(&self, consumed: impl Fn(&JournalName) -> Seq) -> Vec<(Slot, Entry)> {
+        self.0.recent.lock().unprocessed(self.0.clock.monotonic(), consumed)
     }
 
     /// Buffers the events that are stored but not yet processed, which would otherwise page only after the outage.
@@ -41,12 +54,8 @@ impl Buffer {
     pub(crate) async fn buffer_unprocessed(&self, consumed: impl Fn(&JournalName) -> Seq) {
         let _appending = self.0.appending.lock().await;
         let recent = std::mem::take(&mut *self.0.recent.lock());
-        let now = self.0.clock.monotonic();
-        for (stored_at, slot, body) in recent.batches {
-            if now > stored_at + RECENT_FOR || consumed(&JournalName::intake_events(slot.intake)) > slot.seq {
-                continue;
-            }
-            let events = super::log::split_by_source(&body);
+        for (slot, entry) in recent.unprocessed(self.0.clock.monotonic(), consumed) {
+            let events = super::log::split_by_source(&entry.body);
             let incoming: Vec<_> =
                 events.iter().map(|(source, records)| Incoming { source: Some(*source), records }).collect();
             if let Err(error) = self.append_locked(&incoming, Some(slot)).await {
@@ -55,8 +64,18 @@ impl Buffer {
         }
     }
 
+    /// Returns the next events to decide locally. `position` is that of the local state in the incidents journal.
+    pub(crate) async fn undecided(&self, position: u64, cursors: &Cursors) -> Vec<BufferedEntry> {
+        let mut entries = self.orphaned_copies(position, cursors);
+        match self.read_undecided(cursors).await {
+            Ok(buffered) => entries.extend(buffered),
+            Err(error) => self.note_disk_result(&Err(error)),
+        }
+        entries
+    }
+
     /// Reads the next entries that have been neither decided locally nor replayed.
-    pub(crate) async fn undecided(&self, cursors: &Cursors) -> Result<Vec<BufferedEntry>, Error> {
+    async fn read_undecided(&self, cursors: &Cursors) -> Result<Vec<BufferedEntry>, Error> {
         let unread = self.with_current_log(|log| {
             let from = cursors.get(&log.id).copied().unwrap_or_default().max(log.replayed_until);
             (from < log.next).then_some((log.id, from))

@@ -64,12 +64,6 @@ impl Buffer {
         self.ask(None, REFRESH_TIMEOUT).await;
     }
 
-    /// Waits until the peers have read what the database has. If this server and the database then fail, they do not
-    /// page for an incident that was just acknowledged.
-    pub(crate) async fn let_peers_catch_up(&self) {
-        self.0.peers.broadcast(&Request::CatchUp).await;
-    }
-
     /// Decides a command without the database, preferably on the server that is paging. Returns `None` if the
     /// outcome is unknown, for example because the outage has ended.
     pub(crate) async fn execute(&self, command: &Command) -> Option<CommandResult> {

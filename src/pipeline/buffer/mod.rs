@@ -12,6 +12,7 @@ mod log;
 mod saved_state;
 mod shares;
 mod status;
+mod throttle;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,6 +41,7 @@ pub(crate) use self::local::LocalRequest;
 pub use self::local::LocalView;
 pub(crate) use self::log::{Attempt, EVENTS_FORMAT, Log, Note, RecordedPage, count_events};
 pub(crate) use self::saved_state::{drop_old_tokens, restore_saved};
+pub(crate) use self::throttle::Throttle;
 pub(crate) use crate::intake_journal::Slot;
 
 /// How long the replay is still considered to be running after it last made progress.
@@ -86,7 +88,7 @@ struct Shared {
     observed: Mutex<Observed>,
     peers: Peers,
     recent: Mutex<RecentBatches>,
-    copies: Mutex<Copies>,
+    copies: Copies,
     local: OrderedWatch<Option<LocalView>>,
     requests: mpsc::Sender<LocalRequest>,
     incoming: tokio::sync::Mutex<mpsc::Receiver<LocalRequest>>,
@@ -140,7 +142,7 @@ impl Buffer {
         Ok(Self(Arc::new(Shared {
             peers,
             recent: Mutex::default(),
-            copies: Mutex::default(),
+            copies: Copies::new(),
             local: OrderedWatch::default(),
             requests,
             incoming: incoming.into(),

@@ -123,7 +123,7 @@ impl CommandIntake {
             () = buffer.wait_for_local(true) => {}
             result = storing => {
                 if matches!(result, Ok(CommandResult::Done(_))) {
-                    buffer.let_peers_catch_up().await;
+                    buffer.copy_command_result().await;
                 }
                 return result;
             }

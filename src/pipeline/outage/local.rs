@@ -123,7 +123,12 @@ impl Local {
         }
         self.has_restored = true;
         match saved_incidents::load(deps).await {
-            Ok(changes) => self.merge(changes, Cursors::new()),
+            Ok(saved) => {
+                for (slot, entry) in saved.batches {
+                    deps.buffer.restore_copy(slot, entry);
+                }
+                self.merge(saved.changes, saved.cursors);
+            }
             Err(error) => tracing::error!(%error, "cannot load the incidents from before the outage"),
         }
     }
@@ -245,11 +250,7 @@ impl Local {
         let events_from = wants_events.then(|| self.outage.changes.lock().cursors.clone());
         let mut entries = Vec::new();
         if let Some(cursors) = &events_from {
-            entries = buffer.orphaned_copies(self.state.synced.position, cursors);
-            match buffer.undecided(cursors).await {
-                Ok(own) => entries.extend(own),
-                Err(error) => buffer.note_disk_result(&Err(error)),
-            }
+            entries = buffer.undecided(self.state.synced.position, cursors).await;
         }
         let request = |node: &str| {
             Request::Sync(SyncRequest {

@@ -39,6 +39,7 @@ use tokio_util::sync::CancellationToken;
 use self::change_log::ChangeLog;
 use self::controller::Controller;
 use self::outcomes::{OUTCOMES_MAX, RecentOutcomes};
+use self::saved_incidents::Saver;
 use crate::buffer::Buffer;
 use crate::incidents::Incidents;
 use crate::ingest::{self, CommandIntake};
@@ -100,14 +101,14 @@ impl Outage {
                 routing::run(&shared),
                 shared.deps.buffer.keep_configuration_saved(),
                 notify_backlog::keep(&shared.deps),
-                saved_incidents::keep_current(&shared.deps),
+                Saver::new(&shared.deps).run(),
             );
             tokio::select! {
                 biased;
                 () = controller.run() => {}
                 _ = background => {}
             }
-            saved_incidents::save_now(&shared.deps).await;
+            let _ = Saver::new(&shared.deps).save().await;
         };
         (outage, Box::pin(task))
     }

@@ -82,8 +82,7 @@ impl Outage {
         // Once this server has the store again, it replays its events itself.
         let mut events = Vec::new();
         if let Some(cursors) = request.events_from.as_ref().filter(|_| buffer.local().is_some()) {
-            events = buffer.orphaned_copies(self.status().synced.position, cursors);
-            events.extend(buffer.undecided(cursors).await.unwrap_or_default());
+            events = buffer.undecided(self.status().synced.position, cursors).await;
         }
         let status = self.status();
         let mut log = self.changes.lock();

@@ -134,9 +134,9 @@ impl<S: Stage> Handle<S> {
         self.view.set(false, || Arc::clone(&self.replica.borrow().state));
     }
 
-    /// Returns the position below which the stage has consumed every entry of this journal.
+    /// Calls [`Replica::consumed`] on the newest replica.
     pub fn consumed(&self, log: &JournalName) -> Seq {
-        self.replica.borrow().cursors.get(log).map_or(Seq::FIRST, |cursor| cursor.next)
+        self.replica.borrow().consumed(log)
     }
 }
 

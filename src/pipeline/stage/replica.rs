@@ -188,6 +188,11 @@ impl<S: Stage> Replica<S> {
         self.previous = id;
     }
 
+    /// Returns the position below which every entry of this source has been consumed.
+    pub fn consumed(&self, log: &JournalName) -> Seq {
+        self.cursors.get(log).map_or(Seq::FIRST, |cursor| cursor.next)
+    }
+
     pub fn lines(&self) -> impl Iterator<Item = Vec<u8>> + Send + '_ {
         let cursors = self.cursors.iter().map(|(log, cursor)| (log.clone(), cursor.clone())).collect();
         let header = line(&Header { next: self.next, previous: self.previous, cursors });

@@ -15,6 +15,7 @@ use crate::decide::draft::Draft;
 use crate::evolve::snapshot::{self, Record};
 use crate::id::UserId;
 use crate::incident::{Incident, Status};
+use crate::map_diff::changed_keys;
 use crate::state::State;
 
 /// How far a state may lag behind the database, including the difference between two clocks.
@@ -118,6 +119,21 @@ impl LocalState {
             .into_iter()
             .map(|(user, message)| Change::Message(user, Arc::clone(message)))
             .chain(incidents)
+    }
+
+    /// Returns the changes that bring the [`work_in_progress`](Self::work_in_progress) of an older state up to date.
+    pub fn progress_since(&self, old: &Self) -> impl Iterator<Item = Change> {
+        let before = &old.incidents.conversations;
+        let after = &self.incidents.conversations;
+        let messages = changed_keys(&before.messages, &after.messages).flat_map(move |user| {
+            after
+                .messages_to(user)
+                .filter(move |message| !before.messages_to(user).any(|known| known == *message))
+                .map(move |message| Change::Message(user, Arc::clone(message)))
+        });
+        let incidents =
+            self.incidents_changed_since(old).into_iter().filter_map(|number| self.copy_of(number));
+        messages.chain(incidents)
     }
 }
 

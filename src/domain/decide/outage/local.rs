@@ -307,7 +307,7 @@ impl LocalState {
         }
     }
 
-    fn incidents_changed_since(&self, old: &Self) -> BTreeSet<IncidentNumber> {
+    pub(super) fn incidents_changed_since(&self, old: &Self) -> BTreeSet<IncidentNumber> {
         let notifications = changed_keys(&old.notify.notifications, &self.notify.notifications);
         let pages =
             changed_keys(&old.notify.pages, &self.notify.pages).chain(notifications.map(|id| id.page()));

@@ -22,27 +22,33 @@ impl Task {
         if buffer.mode().is_cut_off() {
             return self.buffer(waiting, None, buffer).await;
         }
-        let known_problem = self.deps.store_problem();
-        let (reason, unconfirmed) = match known_problem {
-            Some(reason) => (reason, None),
-            None => {
-                let clock = Arc::clone(&self.deps.clock);
-                let writing = self.write(&mut waiting, OnFailure::GiveUp);
-                let reason = match within(&*clock, APPEND_TIMEOUT, writing).await {
-                    Some(Ok(Some((slot, body)))) => {
-                        if waiting.iter().any(|input| input.may_buffer) {
-                            buffer.note_stored(slot, body.clone());
-                            buffer.copy_to_peers(self.deps.process, slot, body, waiting.len()).await;
-                        }
-                        return confirm(waiting, slot);
-                    }
-                    Some(Ok(None)) => return,
-                    Some(Err(error)) => error.to_string(),
-                    None => "the database is not responding".to_owned(),
-                };
-                (reason, self.intake.map(|intake| Slot { intake, seq: self.next }))
+        if let Some(reason) = self.deps.store_problem() {
+            return self.buffer_until_reconnected(waiting, None, reason, buffer).await;
+        }
+        let clock = Arc::clone(&self.deps.clock);
+        let reason = match within(&*clock, APPEND_TIMEOUT, self.write(&mut waiting, OnFailure::GiveUp)).await
+        {
+            Some(Ok(Some((slot, body)))) => {
+                if waiting.iter().any(|input| input.may_buffer) {
+                    buffer.copy_batch(self.deps.process, slot, body, waiting.len()).await;
+                }
+                return confirm(waiting, slot);
             }
+            Some(Ok(None)) => return,
+            Some(Err(error)) => error.to_string(),
+            None => "the database is not responding".to_owned(),
         };
+        let unconfirmed = self.intake.map(|intake| Slot { intake, seq: self.next });
+        self.buffer_until_reconnected(waiting, unconfirmed, reason, buffer).await;
+    }
+
+    async fn buffer_until_reconnected(
+        &mut self,
+        waiting: Vec<Input>,
+        unconfirmed: Option<Slot>,
+        reason: String,
+        buffer: &Buffer,
+    ) {
         // Abandon the intake, so that nothing else is appended to its journal. The replay will close that journal
         // to find out whether the unconfirmed slot was written.
         self.intake = None;
