@@ -1,5 +1,6 @@
 //! The outage buffer on a real database: what clients, responders and operators see before, during and after an outage.
 
+mod power_cuts;
 mod providers;
 mod released;
 mod responders;
@@ -48,13 +49,12 @@ impl Setup {
         self.rig.configure(&format!("node = 'one'\n{store}{email}\n{buffer}"));
     }
 
-    /// Starts a second server, named `two`.
-    fn add_server(&self, buffer: &str) -> Rig {
+    fn add_server(&self, node: &str, buffer: &str) -> Rig {
         let (store, email) = (configuration(&self.url), self.relay.config());
-        let mut second = Rig::prepare(&format!("node = 'two'\n{store}{email}\n{buffer}"));
-        join(&mut second, &self.rig);
-        second.keep_address();
-        second
+        let mut server = Rig::prepare(&format!("node = '{node}'\n{store}{email}\n{buffer}"));
+        join(&mut server, &self.rig);
+        server.keep_address();
+        server
     }
 
     /// Runs a shell script and returns its combined stdout and stderr, regardless of the exit code.
@@ -140,6 +140,19 @@ fn is_saved_in_plain_text(rig: &Rig, text: &str) -> bool {
     })
 }
 
+/// Makes appends to a stage's journal hang until the database restarts, so that the stage has a backlog when it fails.
+fn stall_stage(database: &Server, journal: &str) {
+    let schema = database.sql("SELECT schemaname FROM pg_tables WHERE tablename = 'journal'");
+    let started_at = database.sql("SELECT pg_postmaster_start_time()");
+    database.sql(&format!(
+        "CREATE FUNCTION {schema}.stall() RETURNS trigger LANGUAGE plpgsql
+             AS 'BEGIN PERFORM pg_sleep(600); RETURN NEW; END';
+         CREATE TRIGGER stall BEFORE UPDATE OF next ON {schema}.journal FOR EACH ROW
+             WHEN (NEW.name = '{journal}' AND pg_postmaster_start_time() = '{started_at}')
+             EXECUTE FUNCTION {schema}.stall()"
+    ));
+}
+
 const BUFFER: &str = "[buffer]\nenabled = true\npage_after = '1s'\n";
 
 #[test]
@@ -211,7 +224,7 @@ fn acknowledged_alert_pages_again_if_retriggered_on_peer_during_outage() {
     let unreachable = Front::start();
     let mut setup =
         Setup::new(database.new_url(), &format!("{BUFFER}peer_url = 'http://{}'", unreachable.address()));
-    let second = setup.add_server(BUFFER);
+    let second = setup.add_server("two", BUFFER);
     open_incident(&setup.rig, "db1");
     setup.run("pd ack 1");
     second.wait_until("the server is ready", TIMEOUT, || second.get("/health").status == 200);
@@ -309,32 +322,4 @@ fn note_finds_its_incident_by_key_as_the_database_fails() {
     database.crash();
     setup.run("pd note db1 'checking the database'");
     assert_contains_all(&setup.run("pd show 1"), &["checking the database"]);
-}
-
-#[test]
-fn incident_can_be_escalated_after_its_only_server_fails_with_the_database() {
-    let database = Server::start();
-    let mut setup = Setup::new(database.new_url(), BUFFER);
-    setup.run(
-        "pd user create 'Eve <eve@example.org>'; pd policy create both dana eve
-        pd service set default --policy both; pd service create last-change --policy both",
-    );
-    open_incident(&setup.rig, "db1");
-    setup.wait_until_saved("last-change");
-    setup.wait_until_saved("disk of db1");
-    // The text is in the file just before its copy is complete, which a later copy proves.
-    open_incident(&setup.rig, "db2");
-    setup.wait_until_saved("disk of db2");
-
-    setup.rig.kill9();
-    database.crash();
-    setup.rig.listen().unwrap();
-    setup.wait_for_output("pd list", "disk of db1");
-    setup.run("pd escalate 1");
-    setup.wait_for_output("pd log 1", "Notified Eve");
-
-    database.up();
-    wait_for_recovery(&setup.rig);
-    assert_eq!(triggered(&setup.rig).lines().count(), 2, "{}", triggered(&setup.rig));
-    assert_eq!(setup.run("pd log 1").matches("Notified Eve").count(), 1);
 }

@@ -9,7 +9,7 @@ use pd_kit::rig::Rig;
 use pd_kit::rig::http::Connection;
 use pd_kit::rig::paging::{entries, incident, open_and_page, user};
 
-use super::{BUFFER, Setup, is_saved_in_plain_text};
+use super::{BUFFER, Setup, is_saved_in_plain_text, stall_stage};
 use crate::outages::join;
 use crate::{TIMEOUT, configuration, open_incident, triggered};
 
@@ -65,7 +65,8 @@ fn response_counts_even_if_the_paging_server_does_not_know_the_incident() {
     let link = Front::start();
     let setup = Setup::new(database.new_url(), &format!("{BUFFER}peer_url = 'http://{}'", link.address()));
     let unreachable = Front::start();
-    let mut second = setup.add_server(&format!("{BUFFER}peer_url = 'http://{}'", unreachable.address()));
+    let mut second =
+        setup.add_server("two", &format!("{BUFFER}peer_url = 'http://{}'", unreachable.address()));
     second.wait_until("the server knows its peer", TIMEOUT, || {
         String::from_utf8_lossy(&second.pd(&["status"]).stdout).contains("cannot reach one")
     });
@@ -90,14 +91,15 @@ fn response_counts_even_if_the_paging_server_does_not_know_the_incident() {
 }
 
 /// Adds a server, and waits until the first one has called it.
-fn add_peer(setup: &Setup, link: &Front) -> Rig {
-    let second = setup.add_server(&format!("{BUFFER}peer_url = 'http://{}'", link.address()));
-    setup.wait_for_output("pd status", "cannot reach two");
-    link.forward_to(&second.url());
-    second.wait_until("the servers are connected", TIMEOUT, || {
-        second.get("/health").status == 200 && !setup.try_run("pd status").contains("cannot reach two")
+fn add_peer(setup: &Setup, node: &str, link: &Front) -> Rig {
+    let peer = setup.add_server(node, &format!("{BUFFER}peer_url = 'http://{}'", link.address()));
+    let warning = format!("cannot reach {node}");
+    setup.wait_for_output("pd status", &warning);
+    link.forward_to(&peer.url());
+    peer.wait_until("the servers are connected", TIMEOUT, || {
+        peer.get("/health").status == 200 && !setup.try_run("pd status").contains(&warning)
     });
-    second
+    peer
 }
 
 #[test]
@@ -105,7 +107,7 @@ fn acknowledgment_survives_the_loss_of_its_server_and_the_database() {
     let database = Server::start();
     let link = Front::start();
     let mut setup = Setup::new(database.new_url(), BUFFER);
-    let second = add_peer(&setup, &link);
+    let second = add_peer(&setup, "two", &link);
     open_incident(&setup.rig, "db1");
 
     setup.run("pd ack 1");
@@ -124,7 +126,7 @@ fn stored_event_survives_the_loss_of_its_server_and_the_database() {
     let database = Server::start();
     let link = Front::start();
     let mut setup = Setup::new(database.new_url(), BUFFER);
-    let second = add_peer(&setup, &link);
+    let second = add_peer(&setup, "two", &link);
 
     assert_eq!(setup.rig.trigger("db1").status, 202);
     database.freeze();
@@ -139,6 +141,25 @@ fn stored_event_survives_the_loss_of_its_server_and_the_database() {
     wait_for_recovery(&second);
     assert_contains_all(&second.ok(&["list"]), &["acknowledged", "disk of db1"]);
     assert_eq!(triggered(&second), "");
+}
+
+#[test]
+fn frozen_peer_does_not_keep_events_from_the_others() {
+    let database = Server::start();
+    let links = [Front::start(), Front::start()];
+    let mut setup = Setup::new(database.new_url(), BUFFER);
+    let healthy = add_peer(&setup, "two", &links[0]);
+    let frozen = add_peer(&setup, "three", &links[1]);
+
+    frozen.signal(rustix::process::Signal::STOP);
+    open_incident(&setup.rig, "db1");
+    stall_stage(&database, "incidents");
+    assert_eq!(setup.rig.trigger("db2").status, 202);
+    setup.rig.kill9();
+    database.crash();
+    healthy.wait_until("the healthy peer has the incident", TIMEOUT, || {
+        String::from_utf8_lossy(&healthy.pd(&["list"]).stdout).contains("disk of db2")
+    });
 }
 
 #[test]
