@@ -78,6 +78,7 @@ impl Local {
         outage.changes.lock().pages_sent = saved.changes.pages_sent;
         outage.deps.buffer.count_outage_pages(saved.changes.pages_sent);
         let (changes, _) = saved.changes.since(0, usize::MAX);
+        local.state.skip_numbers_of(&changes);
         local.merge(changes.clone(), saved.changes.cursors);
         // The database still needs the notes that were added to archived incidents.
         outage.changes.lock().extend(changes.into_iter().filter(|change| local.state.is_archived(change)));

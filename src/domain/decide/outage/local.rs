@@ -138,6 +138,15 @@ impl LocalState {
         Self::new(Arc::new(incidents), Arc::new(notify), self.synced)
     }
 
+    /// Keeps new incidents from taking the numbers of changes that have yet to be merged.
+    pub fn skip_numbers_of(&mut self, changes: &[Change]) {
+        let numbers = changes.iter().filter_map(Change::incident).map(|incident| incident.number.get());
+        let state = Arc::make_mut(&mut self.incidents);
+        let skipped = numbers.max().unwrap_or(0).saturating_sub(state.incidents_total);
+        state.incidents_total += skipped;
+        state.outages.skipped_numbers += skipped;
+    }
+
     /// Records that the server was not running, so that heartbeats get more time.
     pub fn note_downtime(&mut self, span: Span) {
         let disruption = Disruption { span, node: "".into(), kind: DisruptionKind::Stalled };
