@@ -53,7 +53,8 @@ impl ClaimResult {
     }
 }
 
-/// Waits until the state includes the claim's pages. Returns `false` if the claim's deadline passes first.
+/// Waits until the state includes the claim's pages. Returns `false` if the claim's deadline passes first, or if the
+/// server switches to a local state, which decides those pages again.
 pub(super) async fn wait_until_known(claim: &Claim, deps: &Deps) -> bool {
     let known = async {
         while !compose::includes_pages(&(deps.incidents)(), claim) {
@@ -61,6 +62,7 @@ pub(super) async fn wait_until_known(claim: &Claim, deps: &Deps) -> bool {
         }
     };
     within(&*deps.clock, time_left(claim, deps), known).await.is_some()
+        && !(deps.incidents)().outages.is_local()
 }
 
 pub(super) struct AttemptResult {

@@ -267,7 +267,7 @@ pub struct Outcome {
     pub(crate) ids: Vec<NotificationId>,
     pub(crate) deadline: Timestamp,
     process: Uuid,
-    outcome: AttemptOutcome,
+    pub(crate) outcome: AttemptOutcome,
     jitter: u64,
 }
 

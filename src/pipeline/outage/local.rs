@@ -330,11 +330,11 @@ impl Local {
     }
 
     fn record_outcomes(&mut self) {
-        let outcomes = self.outage.outcomes.lock().take_current(&self.state.notify);
+        let now = self.now();
+        let outcomes = self.outage.outcomes.lock().take_current(&self.state.notify, now);
         if outcomes.is_empty() {
             return;
         }
-        let now = self.now();
         let facts = self.apply(|state| state.decide(&[], &outcomes, now, false)).unwrap_or_default();
         let is_sent_page = |fact: &&NotifyFact| {
             matches!(fact, NotifyFact::NotificationEnded { outcome: NotifyOutcome::Sent { .. }, informs: false, channel, .. }

@@ -3,7 +3,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use pd_domain::notify::input::Input;
+use pd_base::time::Timestamp;
+use pd_domain::notify::input::{AttemptOutcome, Input};
 use pd_domain::notify::state::State;
 
 use crate::notify::dispatcher::Outcome;
@@ -23,15 +24,22 @@ impl RecentOutcomes {
         self.0.push_back(outcome);
     }
 
-    /// Removes all outcomes, and returns them newest first. Those of earlier attempts are left out, because they
+    /// Removes the outcomes for a local state, and returns them newest first. Those of earlier attempts are left out, because they
     /// would end the attempt in progress.
-    pub(super) fn take_current(&mut self, local: &State) -> Vec<Input> {
+    pub(super) fn take_current(&mut self, local: &State, now: Timestamp) -> Vec<Input> {
         let deadlines: BTreeMap<_, _> = local.open_claims().map(|claim| (claim.id, claim.deadline)).collect();
         let without_earlier_attempts = |mut outcome: Outcome| {
             outcome.ids.retain(|id| deadlines.get(id).is_none_or(|current| *current <= outcome.deadline));
             Input::from(outcome)
         };
-        self.0.drain(..).rev().map(without_earlier_attempts).collect()
+        // The claim of an unsent message may still arrive from a peer, and would otherwise have to expire.
+        let (waiting, current) = self.0.drain(..).partition(|kept| {
+            matches!(kept.outcome, AttemptOutcome::NotTried { .. })
+                && kept.deadline > now
+                && !kept.ids.iter().all(|id| local.notifications.contains_key(id))
+        });
+        self.0 = waiting;
+        current.into_iter().rev().map(without_earlier_attempts).collect()
     }
 
     /// Removes the outcomes of claims that recovery has renumbered, and returns them with the new IDs.

@@ -131,7 +131,10 @@ impl LocalState {
         // Messages that are not about an incident wait for the database, which would otherwise repeat them.
         incidents.shift_timers.clear();
         let mut notify = notify::state::State::clone(&self.notify);
-        for page in self.notify.pages_of(None) {
+        // The notify stage may have read further than the incidents stage, which will decide those pages again.
+        let last_decided = (self.incidents.epoch(), self.incidents.pages_total);
+        let undecided = self.notify.pages.keys().copied().filter(|id| (id.epoch(), id.n()) > last_decided);
+        for page in self.notify.pages_of(None).chain(undecided) {
             notify::transfer::remove_page(&mut notify, page);
         }
         (notify.format, notify.epoch) = (incidents.format, incidents.epoch());

@@ -46,6 +46,19 @@ fn page_whose_result_was_not_read_is_repeated_only_if_it_reached_nobody() {
 }
 
 #[test]
+fn escalation_that_only_the_notify_stage_had_read_pages_once() {
+    let mut outage = Outage::new();
+    let before = trigger(&mut outage);
+    let now = outage.world.now.plus(Duration::from_mins(30));
+    let escalated = before.decide(&[], &[], now, true).state;
+    assert!(escalated.notify.pages.len() > before.notify.pages.len());
+
+    let known = LocalState::new(before.incidents, Arc::clone(&escalated.notify), before.synced);
+    let local = known.detach("a", now, 0).decide(&[], &[], now, true).state;
+    assert_eq!(local.notify.pages.len(), escalated.notify.pages.len());
+}
+
+#[test]
 fn copy_that_lacks_a_pending_page_does_not_cancel_it() {
     let mut outage = Outage::new();
     let database = trigger(&mut outage);
