@@ -137,7 +137,9 @@ impl ReplyIntake {
                 let reply_to = reply_to.as_deref().filter(|_| !mutants::is(Mutant::ReplyToIgnored));
                 let from = Author::Address { address, reply_to: reply_to.map(Arc::from) };
                 let during_outage = self.state().has_format_8()
-                    && self.servers.as_ref().is_some_and(|servers| servers.may_have_paged(self.clock.now()));
+                    && self.servers.as_ref().is_some_and(|servers| {
+                        servers.may_have_paged(&self.state().outages, self.clock.now())
+                    });
                 let content = ReplyContent::Text(text.into());
                 let reply = Reply { id: Some(hashed(id)), from, written_at, said: content, during_outage };
                 self.submit(reply).await.map(Handled::Decided)

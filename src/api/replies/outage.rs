@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
+use pd_domain::system::outage::Outages;
 use pd_wire::status::{Process, ProcessReport};
 use tokio::sync::watch;
 
@@ -22,15 +23,17 @@ pub(super) struct Servers {
 }
 
 impl Servers {
-    pub(super) fn may_have_paged(&self, now: Timestamp) -> bool {
+    pub(super) fn may_have_paged(&self, outages: &Outages, now: Timestamp) -> bool {
         let own = Arc::clone(&self.own.borrow());
         let reports = Arc::clone(&self.peers.borrow());
         // A server that can be reached shares its pages.
         let reachable = own.buffer.as_ref().map(|buffer| &buffer.reachable_peers[..]).unwrap_or_default();
-        let mut peers = reports
-            .iter()
-            .filter(|report| report.process.node != own.node && !reachable.contains(&report.process.node));
-        peers.any(|report| peer_may_have_paged(report, now))
+        let is_unreachable = |node: &str| node != own.node && !reachable.iter().any(|peer| peer == node);
+        // A server that has started without the database has no reports.
+        if reports.is_empty() && outages.is_local() {
+            return outages.reservations.keys().any(|node| is_unreachable(node));
+        }
+        reports.iter().any(|report| is_unreachable(&report.process.node) && peer_may_have_paged(report, now))
     }
 }
 
@@ -46,6 +49,7 @@ fn peer_may_have_paged(report: &ProcessReport, now: Timestamp) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use pd_domain::system::outage::Reservation;
     use pd_wire::buffer::Buffer;
 
     use super::*;
@@ -54,6 +58,22 @@ mod tests {
         let buffer =
             Some(Buffer { enabled: true, reachable_peers: vec!["c".to_owned()], ..Buffer::default() });
         Process { node: node.to_owned(), buffer, has_exited, ..Process::default() }
+    }
+
+    #[test]
+    fn restarted_server_knows_its_peers_by_their_reservations() {
+        let now = Timestamp::default();
+        let reservation = Reservation { from: 100, digit: 1, at: now };
+        let servers = Servers {
+            own: watch::channel(Arc::new(server("a", false))).1,
+            peers: watch::channel(Arc::default()).1,
+        };
+        for (node, expected) in [("a", false), ("b", true), ("c", false)] {
+            let mut outages = Outages::default();
+            outages.local = Some(reservation);
+            outages.reservations.insert(node.into(), reservation);
+            assert_eq!(servers.may_have_paged(&outages, now), expected, "{node}");
+        }
     }
 
     #[test]
@@ -72,7 +92,11 @@ mod tests {
                 own: watch::channel(Arc::new(server("a", false))).1,
                 peers: watch::channel(Arc::new(vec![ProcessReport { process: peer.clone(), told_at }])).1,
             };
-            assert_eq!(servers.may_have_paged(now), expected, "{silent_seconds} {peer:?}");
+            assert_eq!(
+                servers.may_have_paged(&Outages::default(), now),
+                expected,
+                "{silent_seconds} {peer:?}"
+            );
         }
     }
 }

@@ -11,6 +11,7 @@ use crate::event::DedupKey;
 use crate::event::orchestration::Orchestration;
 use crate::event::rule::{Rule, RuleScope};
 use crate::id::{AlertPosition, IncidentNumber, IntegrationId};
+use crate::span::Span;
 
 /// How long [`Outages::triggers`] is kept after the latest merge.
 const TRIGGERS_KEPT_FOR: Duration = Duration::from_hours(7 * 24);
@@ -28,6 +29,9 @@ pub struct Outages {
     merged_at: Timestamp,
     /// The numbers for new incidents. Set only in a server's local state during an outage, and never stored.
     pub local: Option<Reservation>,
+    /// From the loss of the database until this process began its local state. The last messages from then may be
+    /// missing. Never stored.
+    pub(crate) message_gap: Option<Span>,
 }
 
 /// All incident numbers from `from` on that end in `digit`. Unlike a block of numbers, these never run out, and

@@ -143,6 +143,7 @@ impl Configuration {
         let own = snapshot::records(old).filter(|record| !record.is_configuration());
         let mut state = snapshot::restore(self.records.iter().cloned().chain(own));
         state.outages.local = old.outages.local;
+        state.outages.message_gap = old.outages.message_gap;
         state.shift_timers.clone_from(&old.shift_timers);
         if let Some((account, user)) = state.account.as_mut().zip(self.last_resort) {
             account.fallback_user = user;

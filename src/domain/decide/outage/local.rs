@@ -125,6 +125,7 @@ impl LocalState {
     pub fn detach(&self, node: &str, now: Timestamp, random: u64) -> Self {
         let mut incidents = State::clone(&self.incidents);
         incidents.outages.local = Some(numbers::for_outage(&incidents, node));
+        incidents.outages.message_gap = Some(Span { start: self.synced.at, end: now });
         // Receivers deduplicate by ID, and servers cannot share a counter now. Each one starts at its own offset.
         incidents.pages_total = local_page_count(now, random & 0xfff0_0000);
         incidents.conversations.notes = self.notify.message_notes;

@@ -40,6 +40,9 @@ pub const ALL_MAX: usize = 500;
 pub const NOOP_REPLIES_MAX: usize = 5;
 /// Only no-op replies within this window count toward the limit.
 const NOOP_REPLIES_WINDOW: Duration = Duration::from_secs(3600);
+/// Nobody replies to a page sooner. A reply from the start of an outage must get its usual result, because the
+/// database may have decided it too.
+const REACTION_TIME_MIN: Duration = Duration::from_secs(2);
 
 /// How to handle a reply.
 #[derive(Clone, PartialEq, Debug)]
@@ -413,16 +416,20 @@ impl<'a> Context<'a> {
         })
     }
 
-    /// Whether the author may have received a later page of which the state has no record. Such a page was sent
-    /// during a database outage, either before format 8 or by a server that is still unreachable.
-    fn could_mean_outage_page(&self, message: &SentMessage, counts_unreachable: bool) -> bool {
+    /// Whether the author may have received a later page of which the state has no record. Before format 8, that is
+    /// any page from a database outage. `counts_suspected` adds those that an unreachable server may have sent, and
+    /// those from the last moment before a local state began.
+    fn could_mean_outage_page(&self, message: &SentMessage, counts_suspected: bool) -> bool {
         let has_paged_since = |disruption: &Disruption| {
             matches!(disruption.kind, DisruptionKind::Buffered { outage_pages: 1.., is_merged: false, .. })
                 && disruption.span.start <= self.reply.written_at
                 && disruption.span.end >= message.at
         };
-        (self.reply.during_outage && counts_unreachable)
-            || self.state.ledger.disruptions.iter().any(has_paged_since)
+        let follows_gap = self.state.outages.message_gap.is_some_and(|gap| {
+            message.at < gap.end && self.reply.written_at > gap.start.plus(REACTION_TIME_MIN)
+        });
+        let is_suspected = self.reply.during_outage || follows_gap;
+        (is_suspected && counts_suspected) || self.state.ledger.disruptions.iter().any(has_paged_since)
     }
 
     fn ambiguous(&self, sent: &[Sent<'_>]) -> ReplyRejection {

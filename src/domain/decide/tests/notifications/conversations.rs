@@ -44,6 +44,18 @@ fn resolve_reply_needs_incident_number_when_outage_makes_it_ambiguous() {
 }
 
 #[test]
+fn page_from_before_an_outage_may_not_be_the_latest() {
+    check(&[
+        ("page a; database-fails; ann: 6", "which? [#1] = t"),
+        ("page a; database-fails; ann: snooze 1h", "which? [#1] = t"),
+        ("page a; database-fails; ann: resolve 1", "[Resolved] [#1] = r"),
+        ("page a; database-fails; ann: 4", "[Acknowledged] [#1] = a"),
+        ("page a; ann~: 6; database-fails; poll", "[Resolved] [#1] = r"),
+        ("database-fails; page a; ann: 6", "[Resolved] [#2] = r"),
+    ]);
+}
+
+#[test]
 fn reply_without_incident_number_changes_nothing_after_outage_page() {
     for reply in ["ack", "4", "ok, on it", "8", "snooze 2h", "yes", "no", "note looking"] {
         check(&[

@@ -24,6 +24,7 @@ use crate::notify::state::State;
 use crate::on_call::cover::Offer;
 use crate::span::Span;
 use crate::system::activity::{Activity, Disruption, DisruptionKind};
+use crate::system::outage::Reservation;
 use crate::user::consent::Address;
 use crate::user::{Channel, Occasion, Role, Urgency};
 
@@ -227,6 +228,13 @@ impl Scenario {
                 self.world.submit(None, report);
             }
             "mail" => self.write(Author::Token(self.token.clone().unwrap()), rest),
+            "database-fails" => {
+                let start = self.world.now;
+                self.wait(5);
+                let outages = &mut self.world.state.outages;
+                outages.local = Some(Reservation { from: 0, digit: 2, at: start });
+                outages.message_gap = Some(Span { start, end: self.world.now });
+            }
             "cut-off" => self.unread.iter_mut().for_each(|reply| reply.during_outage = true),
             // `outage N` simulates a server reporting that it sent N outage pages in the last ten seconds.
             "outage" => {
@@ -267,7 +275,10 @@ impl Scenario {
         let mut scenario = Self::new();
         steps.split("; ").for_each(|step| scenario.step(step));
         let state = &scenario.world.state;
-        assert_eq!(snapshot::restore(snapshot::records(state)), *state, "{steps}");
+        // A local state has fields that are never stored.
+        if !state.outages.is_local() {
+            assert_eq!(snapshot::restore(snapshot::records(state)), *state, "{steps}");
+        }
         assert_eq!(
             notify::snapshot::restore(notify::snapshot::records(&scenario.notify)),
             scenario.notify,
