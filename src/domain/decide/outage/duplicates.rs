@@ -1,4 +1,4 @@
-//! Handles an alert for which servers that could not reach each other have opened separate incidents.
+//! Handles an alert or request for which servers that could not reach each other have opened separate incidents.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -189,16 +189,7 @@ fn combine(draft: &mut Draft, first: IncidentNumber, second: IncidentNumber) {
     let (Some(first), Some(second)) = (draft.open_incident(first), draft.open_incident(second)) else {
         return;
     };
-    let mut both = [Incident::clone(first), Incident::clone(second)];
-    both.sort_by_cached_key(|incident| {
-        // Each side ranks the two at a different moment, so the ranking ignores details that change often.
-        (
-            is_urgent(incident),
-            response_rank(incident, &incident.timeline),
-            Reverse((incident.created_at, incident.number)),
-        )
-    });
-    let [mut duplicate, mut kept] = both;
+    let [mut duplicate, mut kept] = rank(first, second);
     let mut moved = 0;
     for alert in duplicate.alerts.iter_mut().filter(|alert| alert.is_open()) {
         let twin = (0..).zip(&mut kept.alerts).find(|(_, twin)| twin.is_open() && has_same_key(twin, alert));
@@ -211,6 +202,38 @@ fn combine(draft: &mut Draft, first: IncidentNumber, second: IncidentNumber) {
     if moved == 0 && (kept.incident_key.is_none() || kept.incident_key != duplicate.incident_key) {
         return;
     }
+    store_combined(draft, duplicate, kept, moved);
+}
+
+/// Merges the incidents that two sides have opened for one request, such as a `pd page` as the database failed.
+pub(super) fn combine_requested(draft: &mut Draft, ours: IncidentNumber, theirs: IncidentNumber) {
+    let [first, second] = draft.state.without_duplicates(&[ours, theirs])[..] else { return };
+    let (Some(first), Some(second)) = (draft.incident(first), draft.incident(second)) else { return };
+    // If their incident was renumbered, its number now belongs to an unrelated one.
+    let is_same_request = (first.service, &first.title) == (second.service, &second.title);
+    let [duplicate, kept] = rank(first, second);
+    if is_same_request && duplicate.is_open() {
+        store_combined(draft, duplicate, kept, 0);
+    }
+}
+
+/// Returns the incident to close as a duplicate, and the one to keep.
+fn rank(first: &Incident, second: &Incident) -> [Incident; 2] {
+    let mut both = [first.clone(), second.clone()];
+    both.sort_by_cached_key(|incident| {
+        // Each side ranks the two at a different moment, so the ranking ignores details that change often.
+        (
+            !incident.is_open(),
+            is_urgent(incident),
+            response_rank(incident, &incident.timeline),
+            Reverse((incident.created_at, incident.number)),
+        )
+    });
+    both
+}
+
+/// Stores both incidents after `moved` alerts have moved, and closes the duplicate if it has no others.
+fn store_combined(draft: &mut Draft, duplicate: Incident, mut kept: Incident, moved: u32) {
     let (number, into, by) = (duplicate.number, kept.number, Agent::Service(duplicate.service));
     let is_empty = !duplicate.alerts.iter().any(Alert::is_open);
     keep_snooze(&mut kept, &duplicate);

@@ -10,6 +10,7 @@ use pd_base::time::Timestamp;
 use super::reconcile::{OverruledEvent, Reconciled, reconcile};
 use super::{Change, IncidentCopy, duplicates, heartbeats, reopening};
 use crate::access::actor::Agent;
+use crate::command::{CommandOutput, CommandResult};
 use crate::decide::Decision;
 use crate::decide::draft::Draft;
 use crate::decide::events;
@@ -50,10 +51,9 @@ pub fn merge(state: &State, change: &Change, archived: &[Incident], now: Timesta
             }
         }
         Change::Command(record, result) => {
-            let CommandRecord { at, id, idempotency_key } = record.clone();
-            if !state.command_results.contains_key(&id) && !mutants::is(Mutant::CommandResultsNotMerged) {
-                draft.emit(Fact::CommandJudged { id, at, idempotency_key, verdict: result.clone() });
-            }
+            merge_command(&mut draft, record, result);
+            information::decide(&mut draft, state);
+            publish::decide(&mut draft, state);
         }
     }
     draft.finish()
@@ -293,6 +293,24 @@ fn release_if_window_changed(draft: &mut Draft, number: IncidentNumber) {
     let mut due_timers = draft.state.window_timers.iter().take_while(|(at, _)| *at <= draft.now);
     if until > draft.now && !is_unchanged && !due_timers.any(|(_, window)| *window == id) {
         hold::end(draft, number);
+    }
+}
+
+fn merge_command(draft: &mut Draft, record: &CommandRecord, theirs: &CommandResult) {
+    let CommandRecord { at, id, idempotency_key } = record.clone();
+    let results = &draft.state.command_results;
+    let is_known = results.contains_key(&id);
+    // A client's retry through another server has a new ID.
+    let ours = results
+        .get(&id)
+        .or_else(|| results.get(draft.state.idempotency_keys.get(idempotency_key.as_ref()?)?));
+    if let Some(&CommandResult::Done(CommandOutput::Incident(ours))) = ours
+        && let &CommandResult::Done(CommandOutput::Incident(theirs)) = theirs
+    {
+        duplicates::combine_requested(draft, ours, theirs);
+    }
+    if !is_known && !mutants::is(Mutant::CommandResultsNotMerged) {
+        draft.emit(Fact::CommandJudged { id, at, idempotency_key, verdict: theirs.clone() });
     }
 }
 

@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
 use uuid::Uuid;
 
 use crate::command::stored_object::StoredObject;
@@ -41,6 +42,15 @@ struct Server {
     state: LocalState,
     changes: BTreeMap<ChangeKey, Change>,
     events: Vec<Input>,
+}
+
+impl Server {
+    fn decide(&mut self, inputs: Vec<Input>, now: Timestamp) {
+        let step = self.state.decide(&inputs, &[], now, true);
+        self.state = step.state;
+        self.changes.extend(step.changes.into_iter().map(|change| (change.key(), change)));
+        self.events.extend(inputs.into_iter().filter(|input| matches!(input, Input::Event(_))));
+    }
 }
 
 struct Outage {
@@ -208,10 +218,7 @@ impl Outage {
             }
         };
         let Some(server) = server else { return drop(world.decide(&inputs)) };
-        let step = server.state.decide(&inputs, &[], world.now, true);
-        server.state = step.state;
-        server.changes.extend(step.changes.into_iter().map(|change| (change.key(), change)));
-        server.events.extend(inputs.into_iter().filter(|input| matches!(input, Input::Event(_))));
+        server.decide(inputs, world.now);
     }
 
     fn send_changes(&mut self, from: &str, to: &str) {
