@@ -70,7 +70,10 @@ struct PeerProgress {
 
 impl Local {
     pub(super) fn begin(outage: &Arc<Outage>, base: &LocalState) -> Self {
-        Self::new(outage, base, Checkpoints::new(&outage.deps.buffer, Some(base.clone())))
+        let mut local = Self::new(outage, base, Checkpoints::new(&outage.deps.buffer, Some(base.clone())));
+        let now = local.now();
+        local.apply(|state| state.settle_reached_pages(now));
+        local
     }
 
     pub(super) fn resume(outage: &Arc<Outage>, saved: Saved, checkpoints: Checkpoints) -> Self {

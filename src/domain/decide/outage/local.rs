@@ -20,8 +20,8 @@ use crate::decide::{Decision, decide_within};
 use crate::evolve::change_incident;
 use crate::fact::{Fact, FactName};
 use crate::id::{IncidentNumber, UserId};
-use crate::incident::PageState;
 use crate::incident::action::{ActionKind, LastAction};
+use crate::incident::{LevelPage, PageId, PageState};
 use crate::map_diff::changed_keys;
 use crate::notification::reply::poll::Owner;
 use crate::notify;
@@ -249,27 +249,46 @@ impl LocalState {
         step
     }
 
+    /// Records the pages that only the notify stage knows to have arrived. A peer that has read less of that stage's
+    /// journal would send them again.
+    pub fn settle_reached_pages(&self, now: Timestamp) -> Step {
+        let mut draft = Draft::new(&self.incidents, now);
+        for (number, pending) in self.pending_pages().filter(|(_, pending)| self.has_reached(pending.id)) {
+            outcomes::settle_page(&mut draft, number, pending.id, true);
+        }
+        self.exchange_facts(draft.finish(), Vec::new(), now, INPUTS_ONLY).with_incidents_changed_since(self)
+    }
+
     /// Completes the pages that were on their way from one stage to the other when the database failed.
     pub fn resume_pages(&self, now: Timestamp) -> Step {
         let mut draft = Draft::new(&self.incidents, now);
-        for incident in
-            self.incidents.incidents.values().filter(|incident| escalation::is_triggered(incident))
-        {
-            for pending in incident.escalation.pages.iter().filter(|page| page.state == PageState::Pending) {
-                let result = match self.notify.pages.get(&pending.id) {
-                    Some(page) if page.settled => page.reached,
-                    Some(_) => continue,
-                    None if self.notify.recently_reached.contains(&pending.id) => true,
-                    None => {
-                        page::resume(&mut draft, incident.number, std::slice::from_ref(pending));
-                        false
-                    }
-                };
-                outcomes::settle_page(&mut draft, incident.number, pending.id, result);
+        for (number, pending) in self.pending_pages() {
+            let has_reached = self.has_reached(pending.id);
+            match self.notify.pages.get(&pending.id) {
+                Some(page) if !page.settled => continue,
+                None if !has_reached => page::resume(&mut draft, number, std::slice::from_ref(pending)),
+                Some(_) | None => {}
             }
+            outcomes::settle_page(&mut draft, number, pending.id, has_reached);
         }
         page::decide(&mut draft);
         self.exchange_facts(draft.finish(), Vec::new(), now, INPUTS_ONLY).with_incidents_changed_since(self)
+    }
+
+    /// Returns the escalation pages whose results the incidents do not have.
+    fn pending_pages(&self) -> impl Iterator<Item = (IncidentNumber, &LevelPage)> {
+        let triggered =
+            self.incidents.incidents.values().filter(|incident| escalation::is_triggered(incident));
+        triggered
+            .flat_map(|incident| incident.escalation.pages.iter().map(|page| (incident.number, page)))
+            .filter(|(_, page)| page.state == PageState::Pending)
+    }
+
+    fn has_reached(&self, id: PageId) -> bool {
+        match self.notify.pages.get(&id) {
+            Some(page) => page.settled && page.reached,
+            None => self.notify.recently_reached.contains(&id),
+        }
     }
 
     /// Whether this server or one of its peers had loaded the database's incidents before the outage.

@@ -42,6 +42,14 @@ fn page_whose_result_was_not_read_is_repeated_only_if_it_reached_nobody() {
         assert!(notify.pages.is_empty());
 
         assert_eq!(local.resume_pages(at).state.notify.pages.len(), usize::from(!reached));
+
+        let later = at.plus(Duration::from_secs(1));
+        let mut peer =
+            LocalState::new(Arc::clone(&local.incidents), Arc::default(), local.synced).detach("b", later, 0);
+        for change in local.settle_reached_pages(later).changes {
+            peer = peer.merge(&change, later).state;
+        }
+        assert_eq!(peer.resume_pages(later).state.notify.pages.len(), usize::from(!reached), "on a peer");
     }
 }
 
