@@ -16,11 +16,14 @@ use super::events::{RECENT_BYTES_MAX, RECENT_FOR};
 use super::{Buffer, EVENTS_FORMAT, Slot, Throttle};
 use crate::peers::{BufferedEntry, Cursors, Request};
 
-/// All clients together wait for a kind of copy for about `1 / TIME_SHARE` of the time, so a flood is only partly copied.
-const TIME_SHARE: u32 = 50;
-/// How much waiting a quiet intake can save up for a burst.
-const BURST: Duration = Duration::from_millis(500);
-const SAVE_TIMEOUT: Duration = Duration::from_secs(1);
+/// All clients together wait for the peers for about `1 / PEER_TIME_SHARE` of the time, so a flood is only partly copied.
+const PEER_TIME_SHARE: usize = 50;
+/// The same for the disk. It gets less, so that the peers' disks leave time for copies in their memory.
+const DISK_TIME_SHARE: usize = 100;
+/// For how long a quiet intake can save up its shares.
+const BURST: Duration = Duration::from_secs(25);
+/// Shorter than the timeout of a peer's call, so that a slow disk does not make this server seem unreachable.
+const SAVE_TIMEOUT: Duration = Duration::from_millis(700);
 /// Once this many requests are waiting for the disk, as when it hangs, further ones do not wait.
 const SAVE_REQUESTS_MAX: usize = 16;
 
@@ -49,8 +52,8 @@ impl Copies {
         let (request_save, save_requests) = mpsc::channel(SAVE_REQUESTS_MAX);
         Self {
             kept: Mutex::default(),
-            peer_throttle: Mutex::new(Throttle::new(BURST * TIME_SHARE)),
-            disk_throttle: Mutex::new(Throttle::new(BURST * TIME_SHARE)),
+            peer_throttle: Mutex::new(Throttle::new(BURST)),
+            disk_throttle: Mutex::new(Throttle::new(BURST)),
             request_save,
             save_requests: save_requests.into(),
         }
@@ -63,10 +66,14 @@ impl Buffer {
         let entry = Entry { writer, ..self.entry(EVENTS_FORMAT, body) };
         self.note_stored(slot, entry.clone());
         let request = Request::KeepCopy(slot, entry);
-        let to_peers =
-            self.throttled(&self.0.copies.peer_throttle, clients, self.0.peers.broadcast(&request));
-        let to_disk = self.throttled(&self.0.copies.disk_throttle, clients, self.wait_until_saved());
-        join(to_peers, to_disk).await;
+        let weight = PEER_TIME_SHARE * clients;
+        let to_peers = self.throttled(&self.0.copies.peer_throttle, weight, self.0.peers.broadcast(&request));
+        join(to_peers, self.save_batches(clients)).await;
+    }
+
+    pub(crate) async fn save_batches(&self, clients: usize) {
+        self.throttled(&self.0.copies.disk_throttle, DISK_TIME_SHARE * clients, self.wait_until_saved())
+            .await;
     }
 
     /// Waits until the peers and the disk have what the database has decided, so that an incident that was just
@@ -75,18 +82,19 @@ impl Buffer {
         join(self.0.peers.broadcast(&Request::CatchUp), self.wait_until_saved()).await;
     }
 
-    async fn throttled(&self, throttle: &Mutex<Throttle>, clients: usize, copy: impl Future<Output = ()>) {
+    /// Runs `copy` if the throttle allows it, at a cost of `weight` times its duration.
+    async fn throttled(&self, throttle: &Mutex<Throttle>, weight: usize, copy: impl Future<Output = ()>) {
         let began = self.0.clock.monotonic();
         if !throttle.lock().allows(began) {
             return;
         }
         copy.await;
-        let waited = self.0.clock.monotonic().saturating_sub(began).mul_f64(clients as f64);
+        let cost = self.0.clock.monotonic().saturating_sub(began).mul_f64(weight as f64);
         // One slow call must not use up the time for the following events.
-        throttle.lock().charge(began, waited.min(BURST / 4) * TIME_SHARE);
+        throttle.lock().charge(began, cost.min(BURST / 4));
     }
 
-    async fn wait_until_saved(&self) {
+    pub(crate) async fn wait_until_saved(&self) {
         let (request, saved) = oneshot::channel();
         if self.0.copies.request_save.try_send(request).is_ok() {
             within(&*self.0.clock, SAVE_TIMEOUT, saved).await;
@@ -120,6 +128,17 @@ impl Buffer {
     pub(crate) fn restore_copy(&self, slot: Slot, entry: Entry) {
         let copy = KeptCopy { entry, expires_at: Duration::ZERO, was_intake_known: false };
         self.0.copies.kept.lock().insert(slot, copy);
+    }
+
+    /// Returns the batches that this server or a peer has stored, and the incidents stage has yet to process.
+    pub(crate) fn unprocessed(&self, consumed: impl Fn(&JournalName) -> Seq) -> Vec<(Slot, Entry)> {
+        let mut batches = self.0.recent.lock().unprocessed(self.0.clock.monotonic(), &consumed);
+        for (slot, copy) in &*self.0.copies.kept.lock() {
+            if consumed(&JournalName::intake_events(slot.intake)) <= slot.seq {
+                batches.push((*slot, copy.entry.clone()));
+            }
+        }
+        batches
     }
 
     pub(crate) fn drop_processed_copies(&self, consumed: impl Fn(&JournalName) -> Seq) {

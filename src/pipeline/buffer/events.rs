@@ -24,7 +24,11 @@ pub(super) struct RecentBatches {
 }
 
 impl RecentBatches {
-    fn unprocessed(&self, now: Duration, consumed: impl Fn(&JournalName) -> Seq) -> Vec<(Slot, Entry)> {
+    pub(super) fn unprocessed(
+        &self,
+        now: Duration,
+        consumed: impl Fn(&JournalName) -> Seq,
+    ) -> Vec<(Slot, Entry)> {
         let unprocessed = self.batches.iter().filter(|(stored_at, slot, _)| {
             now <= *stored_at + RECENT_FOR && consumed(&JournalName::intake_events(slot.intake)) <= slot.seq
         });
@@ -42,11 +46,6 @@ impl Buffer {
         {
             recent.bytes -= oldest.body.len();
         }
-    }
-
-    /// Returns the batches that this server has stored, and the incidents stage has yet to process.
-    pub(crate) fn unprocessed(&self, consumed: impl Fn(&JournalName) -> Seq) -> Vec<(Slot, Entry)> {
-        self.0.recent.lock().unprocessed(self.0.clock.monotonic(), consumed)
     }
 
     /// Buffers the events that are stored but not yet processed, which would otherwise page only after the outage.

@@ -31,10 +31,12 @@ impl Outage {
             Request::CatchUp => {
                 // The caller confirms its command either way, because the database has it.
                 let _ = self.deps.incidents.barrier.wait().await;
+                buffer.wait_until_saved().await;
                 Response::Status(self.status())
             }
             Request::KeepCopy(slot, entry) => {
                 buffer.keep_copy(slot, entry);
+                buffer.save_batches(1).await;
                 Response::Status(self.status())
             }
             Request::Sync(request) => Response::Sync(Box::new(self.sync(request).await)),

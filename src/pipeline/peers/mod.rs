@@ -96,6 +96,12 @@ impl Peers {
         self.0.known.lock().get(node)?.error.clone()
     }
 
+    /// The peers whose last call failed.
+    pub fn unreachable(&self) -> Vec<String> {
+        let known = self.0.known.lock();
+        known.iter().filter(|(_, peer)| peer.error.is_some()).map(|(node, _)| node.clone()).collect()
+    }
+
     /// The peers that responded to their last call.
     pub(crate) fn reachable(&self) -> Vec<String> {
         let known = self.0.known.lock();

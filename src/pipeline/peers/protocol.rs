@@ -26,7 +26,7 @@ pub enum Request {
     Sync(SyncRequest),
     /// Asks the peer to fetch the latest changes before it responds.
     Refresh,
-    /// Asks the peer to read the database's latest decisions before it responds.
+    /// Asks the peer to read and save the database's latest decisions before it responds.
     CatchUp,
     /// Gives the peer a copy of events that the caller has just stored in the database.
     KeepCopy(Slot, Entry),

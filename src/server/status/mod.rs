@@ -186,6 +186,13 @@ impl StatusSources {
         if unreachable.is_some() {
             return unreachable;
         }
+        // Without the database, there are no recent reports that tell which servers are running.
+        let missing = buffer.peers().unreachable().join(", ");
+        if buffer.mode().is_cut_off() && !missing.is_empty() {
+            return Some(format!(
+                "cannot reach {missing}; incidents and responses from there may be missing here"
+            ));
+        }
         let needs_upgrade = buffer.settings().is_enabled
             && !buffer.is_usable()
             && buffer.last_known_state().account.is_some();

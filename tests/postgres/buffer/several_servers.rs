@@ -144,6 +144,30 @@ fn stored_event_survives_the_loss_of_its_server_and_the_database() {
 }
 
 #[test]
+fn peer_that_restarts_alone_has_the_last_event_and_acknowledgment() {
+    let database = Server::start();
+    let link = Front::start();
+    let mut setup = Setup::new(database.new_url(), BUFFER);
+    let mut second = add_peer(&setup, "two", &link);
+    second
+        .wait_until("the configuration is saved", TIMEOUT, || is_saved_in_plain_text(&second, "Asia/Tokyo"));
+    open_incident(&setup.rig, "db1");
+
+    setup.run("pd ack 1");
+    stall_stage(&database, "incidents");
+    assert_eq!(setup.rig.trigger("db2").status, 202);
+    second.kill9();
+    setup.rig.kill9();
+    database.crash();
+    second.listen().unwrap();
+    setup.wait_for_email("disk of db2");
+    assert_eq!(incident(&second, 1)["status"], "acknowledged");
+    second.wait_until("the status names the missing server", TIMEOUT, || {
+        String::from_utf8_lossy(&second.pd(&["status"]).stdout).contains("cannot reach one")
+    });
+}
+
+#[test]
 fn frozen_peer_does_not_keep_events_from_the_others() {
     let database = Server::start();
     let links = [Front::start(), Front::start()];
