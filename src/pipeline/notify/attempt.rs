@@ -13,9 +13,10 @@ use pd_domain::notify::input::AttemptOutcome;
 use pd_domain::state::State;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use super::claim::Claim;
 use super::compose::{self, MessageContext, Recheck};
 use super::destinations::Destination;
-use super::dispatcher::{Claim, Deps};
+use super::dispatcher::Deps;
 use super::events::{self, EventLoader};
 use super::send_capacity::SendPermit;
 use super::transport::{self, Addressee, Message, Transport};

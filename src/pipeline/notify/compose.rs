@@ -21,7 +21,7 @@ use pd_domain::state::State;
 use pd_domain::user::Urgency;
 use pd_domain::user::channel::{Channel, Provider};
 
-use super::dispatcher::{Claim, Item};
+use super::claim::{Claim, Item};
 use super::explanation::why;
 use super::notices::Writer;
 use super::transport::{AboutEntry, AboutIncident, AboutShift, Addressee, Message, MessageKind};

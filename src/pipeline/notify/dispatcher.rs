@@ -16,18 +16,12 @@ use pd_base::clock::{SharedClock, within};
 use pd_base::ids::SharedIds;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
-use pd_domain::id::IncidentNumber;
 use pd_domain::notification::id::NotificationId;
-use pd_domain::notification::limits::{CLAIM_DEADLINE, SLOW_PROVIDER_TIMEOUT};
-use pd_domain::notification::page::PageContact;
-use pd_domain::notification::purpose::Purpose;
-use pd_domain::notification::recipient::Recipient;
 use pd_domain::notify::Fact;
 use pd_domain::notify::input::{AttemptOutcome, Input};
 use pd_domain::notify::state::State;
 use pd_domain::state::State as IncidentsState;
 use pd_domain::user::channel::{Channel, Provider};
-use pd_domain::user::{Urgency, User};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
@@ -35,8 +29,9 @@ use uuid::Uuid;
 
 use self::failures::ErrorLog;
 use super::attempt::{self, AttemptResult, ClaimResult};
+use super::claim::Claim;
 use super::compose::{self, Links};
-use super::destinations::{Destination, Destinations, Priority};
+use super::destinations::{Destination, Destinations};
 use super::events::EventLoader;
 use super::metrics::Metrics;
 use super::recipient::unsubscribed;
@@ -66,83 +61,6 @@ pub struct Deps {
     pub incidents: NewestIncidents,
     /// The transport for each channel. A notification fails if its channel has no transport.
     pub transports: BTreeMap<Channel, Arc<dyn Transport>>,
-}
-
-/// One notification of a claim.
-#[derive(Clone, Copy)]
-pub(super) struct Item {
-    pub(super) id: NotificationId,
-    pub(super) original_id: Option<NotificationId>,
-    pub(super) number: Option<IncidentNumber>,
-    pub(super) purpose: Purpose,
-    /// The urgency of the notification's page.
-    pub(super) urgency: Urgency,
-}
-
-/// Notifications that this process has claimed, for one contact method of one recipient.
-pub(super) struct Claim {
-    /// The notifications, in the order in which they were claimed. The first one provides the message's ID.
-    pub(super) items: Vec<Item>,
-    pub(super) recipient: Recipient,
-    pub(super) contact: PageContact,
-    pub(super) may_repeat: bool,
-    /// Whether any of the notifications has been attempted before.
-    pub(super) retry: bool,
-    pub(super) priority: Priority,
-    pub(super) deadline: Timestamp,
-    /// An upper bound on the deadline, in monotonic time.
-    pub(super) give_up_at: Duration,
-}
-
-impl Claim {
-    pub(super) fn ids(&self) -> impl Iterator<Item = NotificationId> {
-        self.items.iter().map(|item| item.id)
-    }
-
-    /// Returns the recipient's user, or `None` if the recipient is not a user or has been deleted.
-    pub(super) fn user<'a>(&self, state: &'a IncidentsState) -> Option<&'a Arc<User>> {
-        state.users.get(&self.recipient.user()?)
-    }
-
-    /// Builds the claim for these IDs from the state. Returns `None` if the state contains none of them.
-    fn read(ids: &[NotificationId], deadline: Timestamp, state: &State, monotonic: Duration) -> Option<Self> {
-        let known =
-            |id: &NotificationId| Some((*id, state.notifications.get(id)?, state.pages.get(&id.page())?));
-        let known: Vec<_> = ids.iter().filter_map(known).collect();
-        let (_, message, page) = known.first()?;
-        // Only recent pages get `NewPage` priority, which has the shortest wait while a circuit is open. Otherwise,
-        // a large backlog would be claimed again every few seconds.
-        let is_recent = |first_claim| deadline.since(first_claim) < CLAIM_DEADLINE + SLOW_PROVIDER_TIMEOUT;
-        let is_new_page =
-            page.is_urgent() && message.attempts == 1 && message.first_tried.is_some_and(is_recent);
-        let priority = if is_new_page {
-            Priority::NewPage
-        } else if page.is_urgent() {
-            Priority::Urgent
-        } else {
-            Priority::Normal
-        };
-        Some(Self {
-            items: known
-                .iter()
-                .map(|(id, _, page)| Item {
-                    id: *id,
-                    original_id: page.original_id_of(*id),
-                    number: page.number,
-                    purpose: page.purpose,
-                    urgency: page.urgency,
-                })
-                .collect(),
-            recipient: Recipient::of(page.recipient, message.contact.channel, message.contact.id),
-            contact: message.contact.clone(),
-            may_repeat: known.iter().any(|(_, message, page)| message.may_repeat || page.may_repeat),
-            // The count already includes this attempt.
-            retry: known.iter().any(|(_, message, _)| message.attempts > 1),
-            priority,
-            deadline,
-            give_up_at: monotonic + CLAIM_DEADLINE,
-        })
-    }
 }
 
 /// The stage's handle to the dispatcher's task. Its methods never block.
@@ -200,6 +118,27 @@ impl Dispatcher {
     /// Sends the notifications claimed by `facts` whose channel matches `is_selected`. `state` must include the
     /// facts. Unless the selected channels are idempotent, the facts must already be durable.
     pub(crate) fn send_claims(&self, facts: &[Fact], state: &State, is_selected: impl Fn(Channel) -> bool) {
+        self.dispatch(facts, state, is_selected, false);
+    }
+
+    /// Like [`Self::send_claims`], unless the append has finished only during a database outage. The local state has
+    /// then taken these notifications over, and may have sent them.
+    pub(super) fn send_stored_claims(
+        &self,
+        facts: &[Fact],
+        state: &State,
+        is_selected: impl Fn(Channel) -> bool,
+    ) {
+        self.dispatch(facts, state, is_selected, (self.incidents)().outages.is_local());
+    }
+
+    fn dispatch(
+        &self,
+        facts: &[Fact],
+        state: &State,
+        is_selected: impl Fn(Channel) -> bool,
+        is_released: bool,
+    ) {
         for fact in facts {
             let Fact::NotificationsClaimed { ids, process, deadline, .. } = fact else { continue };
             let notification = ids.iter().find_map(|id| state.notifications.get(id));
@@ -217,7 +156,7 @@ impl Dispatcher {
             if let Some(id) = counted {
                 permit.assign(&self.destination(&(self.incidents)(), state, id));
             }
-            if let Err(error) = self.claims.try_send((claim, permit)) {
+            if let Err(error) = self.claims.try_send((Claim { is_released, ..claim }, permit)) {
                 // This only happens if the task has exited. The claims are then settled when their deadlines pass.
                 tracing::error!(%error, ?ids, "failed to dispatch queued notifications");
             }
@@ -371,6 +310,9 @@ impl Task {
 
     /// Starts an attempt to send a claim, or returns the outcome if it is known immediately.
     fn begin(&mut self, claim: Claim, mut permit: SendPermit) -> Option<ClaimResult> {
+        if claim.is_released {
+            return Some(ClaimResult::without_sending(claim, permit, attempt::deadline_passed()));
+        }
         let channel = claim.contact.channel;
         let Some(transport) = self.deps.transports.get(&channel).map(Arc::clone) else {
             self.metrics.count_provider_error(channel);

@@ -10,6 +10,7 @@
 
 mod attempt;
 pub(crate) mod breaker;
+mod claim;
 pub mod compose;
 mod deferred;
 mod destinations;

@@ -15,7 +15,7 @@ use pd_domain::state::subscribers::Subscriber;
 use pd_domain::user::User;
 use pd_domain::user::channel::Channel;
 
-use super::dispatcher::Claim;
+use super::claim::Claim;
 use super::transport::Addressee;
 use crate::keyring::{self, Keyring};
 

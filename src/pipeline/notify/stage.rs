@@ -244,7 +244,7 @@ impl Stage for Notify {
     }
 
     fn on_appended(&mut self, facts: &[Fact], state: &Arc<State>) {
-        self.dispatcher.send_claims(facts, state, |channel| !self.is_sent_early(channel));
+        self.dispatcher.send_stored_claims(facts, state, |channel| !self.is_sent_early(channel));
         if let Some(deferred) = &mut self.deferred {
             deferred.appended(facts, self.dispatcher.now());
         }
