@@ -4,6 +4,7 @@ mod cover;
 mod grant;
 mod operations;
 pub mod plan;
+mod unrecorded;
 
 use crate::id::{ContactMethodId, UserId};
 use crate::state::State;

@@ -17,8 +17,8 @@ use std::time::Duration;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
-use super::cover;
 use super::operations::{Changes, effect, may_reply};
+use super::{cover, unrecorded};
 use crate::access::actor::Agent;
 use crate::command::Operation;
 use crate::id::{ContactMethodId, IncidentNumber, UserId};
@@ -30,7 +30,6 @@ use crate::notification::reply::{
     ReplyResult,
 };
 use crate::state::State;
-use crate::system::activity::{Disruption, DisruptionKind};
 
 /// The maximum number of incidents that an `all` reply can change. Every other command has the same limit. The
 /// confirmation lists the incidents that were left unchanged.
@@ -40,9 +39,6 @@ pub const ALL_MAX: usize = 500;
 pub const NOOP_REPLIES_MAX: usize = 5;
 /// Only no-op replies within this window count toward the limit.
 const NOOP_REPLIES_WINDOW: Duration = Duration::from_secs(3600);
-/// Nobody replies to a page sooner. A reply from the start of an outage must get its usual result, because the
-/// database may have decided it too.
-const REACTION_TIME_MIN: Duration = Duration::from_secs(2);
 
 /// How to handle a reply.
 #[derive(Clone, PartialEq, Debug)]
@@ -253,7 +249,8 @@ impl<'a> Context<'a> {
         let is_shared = self.methods.windows(2).any(|pair| pair[0].0 != pair[1].0);
         let all = if is_shared { &to_this_address } else { &sent };
         match &words.target {
-            Target::Incidents(named) => named_incidents(all, named),
+            Target::Incidents(named) => named_incidents(all, named)
+                .or_else(|rejection| self.unrecorded_page(named).filter(|_| !is_shared).ok_or(rejection)),
             Target::All => self.all_incidents(all, &words.choice),
             // The target is ambiguous if the reply refers to an unknown message, or if its note seems to mention an
             // incident.
@@ -271,6 +268,18 @@ impl<'a> Context<'a> {
             }
             Target::Unnamed => self.latest_message(to_this_address, &words.choice),
         }
+    }
+
+    /// A local state may lack the last messages before the outage, so it accepts incidents that involve the author.
+    fn unrecorded_page(&self, named: &BTreeSet<IncidentNumber>) -> Option<ReplyTarget> {
+        let &(user, _) = self.methods.first().filter(|_| self.state.outages.is_local())?;
+        let incidents = Vec::from_iter(named.iter().copied());
+        let is_plausible = match &incidents[..] {
+            // The caller reports that the incident cannot be found.
+            [number] if !self.state.incidents.contains_key(number) => true,
+            _ => named.iter().all(|number| unrecorded::involves(self.state, *number, user)),
+        };
+        is_plausible.then_some(ReplyTarget { user, incidents })
     }
 
     fn is_to_this_address(&self, sent: Sent<'_>) -> bool {
@@ -353,7 +362,7 @@ impl<'a> Context<'a> {
             // that the outage page has been handled.
             let is_misleading = |latest: &Sent<'_>| {
                 latest.message.asks().iter().any(|number| self.is_open(*number))
-                    && self.could_mean_outage_page(latest.message, true)
+                    && unrecorded::may_follow(self.state, self.reply, latest.message, true)
             };
             if sent.iter().find(|sent| sent.message.accepts_replies()).is_some_and(is_misleading) {
                 return Err(self.ambiguous(&sent));
@@ -369,8 +378,10 @@ impl<'a> Context<'a> {
         };
         // When the database is down, a stopped server must not keep everyone from acknowledging. The confirmation
         // names the incident.
-        let is_outage_ack = *choice == Choice::Acknowledge && self.state.outages.is_local();
-        if is_unclear || self.could_mean_outage_page(sent[at].message, !is_outage_ack) {
+        let is_outage_ack = *choice == Choice::Acknowledge
+            && self.state.outages.is_local()
+            && !unrecorded::is_waiting_for(self.state, sent[at].user);
+        if is_unclear || unrecorded::may_follow(self.state, self.reply, sent[at].message, !is_outage_ack) {
             return Err(self.ambiguous(&sent));
         }
         Ok(sent[at].target())
@@ -414,22 +425,6 @@ impl<'a> Context<'a> {
                         .filter(is_other)
                         .any(|number| !incident(number).is_some_and(was_resolved_by_user)))
         })
-    }
-
-    /// Whether the author may have received a later page of which the state has no record. Before format 8, that is
-    /// any page from a database outage. `counts_suspected` adds those that an unreachable server may have sent, and
-    /// those from the last moment before a local state began.
-    fn could_mean_outage_page(&self, message: &SentMessage, counts_suspected: bool) -> bool {
-        let has_paged_since = |disruption: &Disruption| {
-            matches!(disruption.kind, DisruptionKind::Buffered { outage_pages: 1.., is_merged: false, .. })
-                && disruption.span.start <= self.reply.written_at
-                && disruption.span.end >= message.at
-        };
-        let follows_gap = self.state.outages.message_gap.is_some_and(|gap| {
-            message.at < gap.end && self.reply.written_at > gap.start.plus(REACTION_TIME_MIN)
-        });
-        let is_suspected = self.reply.during_outage || follows_gap;
-        (is_suspected && counts_suspected) || self.state.ledger.disruptions.iter().any(has_paged_since)
     }
 
     fn ambiguous(&self, sent: &[Sent<'_>]) -> ReplyRejection {

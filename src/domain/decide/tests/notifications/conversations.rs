@@ -51,6 +51,10 @@ fn page_from_before_an_outage_may_not_be_the_latest() {
         ("page a; database-fails; ann: resolve 1", "[Resolved] [#1] = r"),
         ("page a; database-fails; ann: 4", "[Acknowledged] [#1] = a"),
         ("page a; ann~: 6; database-fails; poll", "[Resolved] [#1] = r"),
+        (
+            "page a; page b; lose-last-message; database-fails; ann: 4; ann: ack 2",
+            "which? [#1]; [Acknowledged] [#2] = ta",
+        ),
         ("database-fails; page a; ann: 6", "[Resolved] [#2] = r"),
     ]);
 }

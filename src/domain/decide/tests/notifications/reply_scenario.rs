@@ -235,6 +235,10 @@ impl Scenario {
                 outages.local = Some(Reservation { from: 0, digit: 2, at: start });
                 outages.message_gap = Some(Span { start, end: self.world.now });
             }
+            "lose-last-message" => {
+                let ann = self.world.user("ann");
+                self.world.state.conversations.messages[&ann].pop_back();
+            }
             "cut-off" => self.unread.iter_mut().for_each(|reply| reply.during_outage = true),
             // `outage N` simulates a server reporting that it sent N outage pages in the last ten seconds.
             "outage" => {
