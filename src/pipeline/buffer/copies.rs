@@ -20,10 +20,12 @@ use crate::peers::{BufferedEntry, Cursors, Request};
 const PEER_TIME_SHARE: usize = 50;
 /// The same for the disk. It gets less, so that the peers' disks leave time for copies in their memory.
 const DISK_TIME_SHARE: usize = 100;
+/// Buffered events get more, because no database has them.
+const OUTAGE_TIME_SHARE: usize = 5;
 /// For how long a quiet intake can save up its shares.
 const BURST: Duration = Duration::from_secs(25);
 /// Shorter than the timeout of a peer's call, so that a slow disk does not make this server seem unreachable.
-const SAVE_TIMEOUT: Duration = Duration::from_millis(700);
+pub(super) const SAVE_TIMEOUT: Duration = Duration::from_millis(700);
 /// Once this many requests are waiting for the disk, as when it hangs, further ones do not wait.
 const SAVE_REQUESTS_MAX: usize = 16;
 
@@ -34,6 +36,7 @@ pub(super) struct Copies {
     kept: Mutex<BTreeMap<Slot, KeptCopy>>,
     peer_throttle: Mutex<Throttle>,
     disk_throttle: Mutex<Throttle>,
+    outage_throttle: Mutex<Throttle>,
     request_save: mpsc::Sender<SaveRequest>,
     save_requests: tokio::sync::Mutex<mpsc::Receiver<SaveRequest>>,
 }
@@ -54,6 +57,7 @@ impl Copies {
             kept: Mutex::default(),
             peer_throttle: Mutex::new(Throttle::new(BURST)),
             disk_throttle: Mutex::new(Throttle::new(BURST)),
+            outage_throttle: Mutex::new(Throttle::new(BURST)),
             request_save,
             save_requests: save_requests.into(),
         }
@@ -69,6 +73,14 @@ impl Buffer {
         let weight = PEER_TIME_SHARE * clients;
         let to_peers = self.throttled(&self.0.copies.peer_throttle, weight, self.0.peers.broadcast(&request));
         join(to_peers, self.save_batches(clients)).await;
+    }
+
+    /// Copies a buffered batch to the peers, while `clients` wait for its confirmation.
+    pub(crate) async fn copy_buffered(&self, buffered: BufferedEntry, clients: usize) {
+        let copied_from = Some(self.0.peers.own_node().to_owned());
+        let request = Request::KeepBuffered(BufferedEntry { copied_from, ..buffered });
+        let weight = OUTAGE_TIME_SHARE * clients;
+        self.throttled(&self.0.copies.outage_throttle, weight, self.0.peers.broadcast(&request)).await;
     }
 
     pub(crate) async fn save_batches(&self, clients: usize) {
@@ -170,6 +182,7 @@ impl Buffer {
                     seq: slot.seq,
                     entry: entry.clone(),
                     stored_at: Some(slot),
+                    copied_from: None,
                 });
             }
         }

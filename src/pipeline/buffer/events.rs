@@ -66,6 +66,7 @@ impl Buffer {
     /// Returns the next events to decide locally. `position` is that of the local state in the incidents journal.
     pub(crate) async fn undecided(&self, position: u64, cursors: &Cursors) -> Vec<BufferedEntry> {
         let mut entries = self.orphaned_copies(position, cursors);
+        entries.extend(self.orphaned_peer_events(cursors));
         match self.read_undecided(cursors).await {
             Ok(buffered) => entries.extend(buffered),
             Err(error) => self.note_disk_result(&Err(error)),
@@ -82,7 +83,7 @@ impl Buffer {
         let Some((log, from)) = unread.flatten() else { return Ok(Vec::new()) };
         let describe = |(seq, entry): (u64, Entry)| {
             let stored_at = self.with_log(log, |log| log.unconfirmed.get(&entry.id).copied()).flatten();
-            BufferedEntry { log, seq: Seq(seq), entry, stored_at }
+            BufferedEntry { log, seq: Seq(seq), entry, stored_at, copied_from: None }
         };
         Ok((from.0..).zip(self.read(log, from).await?).map(describe).collect())
     }
@@ -104,7 +105,11 @@ impl BufferedEvents for Buffer {
 
     fn find(&self, log: Uuid, seq: Seq) -> BoxFuture<'_, Option<Entry>> {
         Box::pin(async move {
-            let own = self.own_entry(log, seq).await.or_else(|| self.copy_of(Slot { intake: log, seq }));
+            let own = self
+                .own_entry(log, seq)
+                .await
+                .or_else(|| self.copy_of(Slot { intake: log, seq }))
+                .or_else(|| self.0.peer_events.get(log, seq));
             if own.is_some() || self.local().is_none_or(|local| local.state.intakes.contains_key(&log)) {
                 return own;
             }

@@ -1,14 +1,15 @@
 //! The outage buffer, which keeps events on the local disk while the shared store is unavailable. [`crate::outage`]
 //! sends pages for these events and later replays them.
 //!
-//! Suggested reading order: `log` and `shares` define what is stored, and this file writes it. `events`, `copies`
-//! and `local` connect the buffer to paging. Read `blobs` and `saved_state` last.
+//! Suggested reading order: `log` and `shares` define what is stored, and this file writes it. `events`, `copies`,
+//! `peer_events` and `local` connect the buffer to paging. Read `blobs` and `saved_state` last.
 
 mod blobs;
 mod copies;
 mod events;
 mod local;
 mod log;
+mod peer_events;
 mod saved_state;
 mod shares;
 mod status;
@@ -31,10 +32,11 @@ use uuid::Uuid;
 use self::copies::Copies;
 use self::events::RecentBatches;
 use self::log::NOTE_FORMAT;
+use self::peer_events::PeerEvents;
 use self::saved_state::SavedState;
 use crate::ordered_watch::OrderedWatch;
 use crate::overload::SourceId;
-use crate::peers::Peers;
+use crate::peers::{BufferedEntry, Peers};
 
 pub(crate) use self::blobs::{Blob, Blobs, OUTAGE_BASE};
 pub(crate) use self::local::LocalRequest;
@@ -69,6 +71,13 @@ pub(crate) struct Incoming<'records> {
     pub(crate) records: &'records [u8],
 }
 
+pub(crate) struct Appended {
+    /// Whether each request was stored.
+    pub(crate) stored: Vec<bool>,
+    /// The entry with their events, unless none fit.
+    pub(crate) entry: Option<BufferedEntry>,
+}
+
 #[derive(Clone)]
 pub struct Buffer(Arc<Shared>);
 
@@ -89,6 +98,7 @@ struct Shared {
     peers: Peers,
     recent: Mutex<RecentBatches>,
     copies: Copies,
+    peer_events: PeerEvents,
     local: OrderedWatch<Option<LocalView>>,
     requests: mpsc::Sender<LocalRequest>,
     incoming: tokio::sync::Mutex<mpsc::Receiver<LocalRequest>>,
@@ -136,6 +146,7 @@ impl Buffer {
     ) -> Result<Self, Error> {
         let logs = log::load_all(&*disk).await?;
         let saved_state = saved_state::load(&disk, clock.now()).await?;
+        let peer_events = PeerEvents::load(&disk, &*clock).await?;
         let pages = logs.iter().flat_map(|log| log.pages.values());
         let outage_pages = pages.filter(|recorded| recorded.page.was_sent()).count() as u64;
         let (requests, incoming) = mpsc::channel(REQUESTS_MAX);
@@ -143,6 +154,7 @@ impl Buffer {
             peers,
             recent: Mutex::default(),
             copies: Copies::new(),
+            peer_events,
             local: OrderedWatch::default(),
             requests,
             incoming: incoming.into(),
@@ -234,13 +246,13 @@ impl Buffer {
         observed.outage = reason;
     }
 
-    /// Durably stores the requests that fit in the buffer, and returns whether each request was stored.
+    /// Durably stores the requests that fit in the buffer.
     /// `unconfirmed` is the slot in the shared store that may already contain these requests.
     pub(crate) async fn append(
         &self,
         incoming: &[Incoming<'_>],
         unconfirmed: Option<Slot>,
-    ) -> Result<Vec<bool>, Error> {
+    ) -> Result<Appended, Error> {
         let _appending = self.0.appending.lock().await;
         self.append_locked(incoming, unconfirmed).await
     }
@@ -249,12 +261,12 @@ impl Buffer {
         &self,
         incoming: &[Incoming<'_>],
         unconfirmed: Option<Slot>,
-    ) -> Result<Vec<bool>, Error> {
+    ) -> Result<Appended, Error> {
         let (log, stored) = self.reserve(incoming);
         let records = incoming.iter().zip(&stored).filter(|(_, is_stored)| **is_stored);
         let body = records.map(|(request, _)| request.records).collect::<Vec<_>>().concat();
         if body.is_empty() {
-            return Ok(stored);
+            return Ok(Appended { stored, entry: None });
         }
         let events = self.entry(EVENTS_FORMAT, body.into());
         // Write the note before the events. In the opposite order, a crash between the two writes would cause the
@@ -262,8 +274,9 @@ impl Buffer {
         if let Some(slot) = unconfirmed {
             self.write(log, self.note_entry(&Note::Unconfirmed { entry: events.id, slot })).await?;
         }
-        self.write(log, events).await?;
-        Ok(stored)
+        let seq = self.write(log, events.clone()).await?;
+        let entry = BufferedEntry { log, seq, entry: events, stored_at: unconfirmed, copied_from: None };
+        Ok(Appended { stored, entry: Some(entry) })
     }
 
     /// Opens a log if necessary, and decides which requests fit.
@@ -329,11 +342,11 @@ impl Buffer {
 
     pub(crate) async fn write_note(&self, log: Uuid, note: &Note) -> Result<(), Error> {
         let _appending = self.0.appending.lock().await;
-        self.write(log, self.note_entry(note)).await
+        self.write(log, self.note_entry(note)).await.map(drop)
     }
 
-    /// Appends an entry to a log. The caller must hold `appending`.
-    async fn write(&self, id: Uuid, entry: Entry) -> Result<(), Error> {
+    /// Appends an entry to a log, and returns its position. The caller must hold `appending`.
+    async fn write(&self, id: Uuid, entry: Entry) -> Result<Seq, Error> {
         let log_removed = || Error::unavailable("the log has been removed", FailureKind::NotDone);
         loop {
             let next = self.with_log(id, |log| log.next).ok_or_else(log_removed)?;
@@ -341,7 +354,8 @@ impl Buffer {
             self.0.observed.lock().disk_error = result.as_ref().err().map(ToString::to_string);
             match result? {
                 AppendResult::Appended => {
-                    return self.with_log(id, |log| log.apply(&entry)).ok_or_else(log_removed)?;
+                    self.with_log(id, |log| log.apply(&entry)).ok_or_else(log_removed)??;
+                    return Ok(next);
                 }
                 // An earlier append succeeded after its caller had been canceled.
                 AppendResult::Taken(earlier) => {

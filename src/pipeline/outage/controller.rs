@@ -109,6 +109,8 @@ impl Controller {
                 within(&*clock, TICK, incoming.recv_many(&mut requests, usize::MAX)).await;
             }
             buffer.drop_processed_copies(|journal| self.outage.deps.incidents.consumed(journal));
+            let cursors = self.outage.changes.lock().cursors.clone();
+            buffer.prune_peer_events(&cursors).await;
             self.store = self.detector.observe(&self.outage.deps);
             is_busy = match self.current.take().or_else(|| self.begin()) {
                 Some(current) => self.step(current, requests).await,
@@ -206,13 +208,21 @@ impl Controller {
         if current.is_leader {
             self.elect(&mut current).await;
         }
-        let work =
-            if current.is_leader && !recovery.has_begun_merging() { Work::Events } else { Work::Nothing };
+        let knows_peers = *outage.surveyed_at.lock() >= current.began;
+        let work = if recovery.has_begun_merging() {
+            Work::Nothing
+        } else if current.is_leader {
+            Work::Events
+        } else if knows_peers && !current.local.is_peer_leading() {
+            Work::OrphanedEvents
+        } else {
+            Work::Nothing
+        };
         current.local.round(Mode::Recovering, work, requests).await;
 
         let is_waiting = (current.local.is_sending() && elapsed < SEND_WAIT)
             || (current.local.is_peer_leading() && elapsed < LEADER_WAIT)
-            || *outage.surveyed_at.lock() < current.began;
+            || !knows_peers;
         let result = if is_waiting { Ok(false) } else { recovery.step(&outage).await };
         match result {
             Ok(true) => {

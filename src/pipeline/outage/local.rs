@@ -40,9 +40,17 @@ const CHANGES_MAX: usize = 2_000_000;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Work {
     Nothing,
+    /// Decides only the buffered events of servers that are gone, and so will not replay them soon.
+    OrphanedEvents,
     Events,
     /// Decides events, fires timers and sends messages.
     Paging,
+}
+
+impl Work {
+    fn is_leading(self) -> bool {
+        matches!(self, Self::Events | Self::Paging)
+    }
 }
 
 pub(super) struct Local {
@@ -174,7 +182,7 @@ impl Local {
     /// Whether work must pause because a peer would do the same work. When a partition ends, both sides have each
     /// other's events and incidents before one of them stops paging.
     fn awaits_handover(&mut self, work: Work) -> bool {
-        let is_contested = work != Work::Nothing
+        let is_contested = work.is_leading()
             && !mutants::is(Mutant::HandoverSkipped)
             && self.synced_peers.iter().any(|peer| peer.is_leader || peer.has_recovered);
         let now = self.outage.monotonic();
@@ -187,7 +195,10 @@ impl Local {
         let outage = Arc::clone(&self.outage);
         let deps = &outage.deps;
         let version = outage.changes.lock().version();
-        let entries = self.fetch(work != Work::Nothing).await;
+        let mut entries = self.fetch(work.is_leading()).await;
+        if work == Work::OrphanedEvents {
+            entries = deps.buffer.orphaned_peer_events(&outage.changes.lock().cursors);
+        }
         let is_incomplete = self.peers.values().any(|peer| !peer.received.is_empty());
         // Until a peer's changes are complete, this server would repeat what that peer has done.
         let is_paused = self.awaits_handover(work) || is_incomplete;
@@ -303,10 +314,11 @@ impl Local {
         let mut cursors = self.outage.changes.lock().cursors.clone();
         let mut latest = BTreeMap::new();
         let mut events = Vec::new();
-        for BufferedEntry { log, seq, entry, stored_at } in entries {
-            let is_decided = cursors.get(&log) > Some(&seq)
-                || stored_at.is_some_and(|slot| self.is_decided(slot, &cursors));
-            advance_cursor(&mut cursors, log, seq.next());
+        for buffered in entries {
+            let is_decided = buffered.is_decided(&cursors)
+                || buffered.stored_at.is_some_and(|slot| self.is_decided(slot, &cursors));
+            advance_cursor(&mut cursors, buffered.cursor_key(), buffered.seq.next());
+            let BufferedEntry { log, seq, entry, stored_at, .. } = buffered;
             if let Some(slot) = stored_at {
                 advance_cursor(&mut cursors, slot.intake, slot.seq.next());
             }

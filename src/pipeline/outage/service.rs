@@ -39,6 +39,10 @@ impl Outage {
                 buffer.save_batches(1).await;
                 Response::Status(self.status())
             }
+            Request::KeepBuffered(entry) => {
+                buffer.keep_peer_events(entry).await;
+                Response::Status(self.status())
+            }
             Request::Sync(request) => Response::Sync(Box::new(self.sync(request).await)),
             Request::Command { node, command } => Response::Command(self.execute(&node, *command).await),
             Request::Entry { log, seq } => Response::Entry(buffer.own_entry(log, seq).await),

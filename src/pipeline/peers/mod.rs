@@ -20,7 +20,7 @@ use crate::ordered_watch::OrderedWatch;
 const PEERS_MAX: usize = 32;
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a peer counts as present after its last response. One lost call must not start a second pager.
-const PRESENT_FOR: Duration = Duration::from_secs(3);
+pub(crate) const PRESENT_FOR: Duration = Duration::from_secs(3);
 
 /// Carries calls to other servers, and authenticates both sides.
 pub trait Network: Send + Sync + 'static {
@@ -66,6 +66,10 @@ impl Peers {
             known: Mutex::default(),
             relay: OrderedWatch::default(),
         }))
+    }
+
+    pub(crate) fn own_node(&self) -> &str {
+        &self.0.node
     }
 
     pub fn own_url(&self) -> &str {

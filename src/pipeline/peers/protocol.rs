@@ -30,6 +30,8 @@ pub enum Request {
     CatchUp,
     /// Gives the peer a copy of events that the caller has just stored in the database.
     KeepCopy(Slot, Entry),
+    /// Passes on events that the caller has buffered, in case it stops before they are decided.
+    KeepBuffered(BufferedEntry),
     /// Asks the peer to decide a command on its local state. `node` is the caller.
     Command {
         node: String,
@@ -108,11 +110,24 @@ pub struct SyncResponse {
 }
 
 /// An entry of a buffer log, or a copy of an intake's entry.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct BufferedEntry {
     pub log: Uuid,
     pub seq: Seq,
     pub entry: Entry,
     /// Where the database may have stored the same events.
     pub stored_at: Option<Slot>,
+    /// The server that has the log, if this is another server's copy.
+    pub copied_from: Option<String>,
+}
+
+impl BufferedEntry {
+    pub(crate) fn is_decided(&self, cursors: &Cursors) -> bool {
+        cursors.get(&self.log) > Some(&self.seq) || cursors.contains_key(&self.entry.id)
+    }
+
+    /// The cursor that records its decision. A copy has its own, because earlier entries may not have been copied.
+    pub(crate) fn cursor_key(&self) -> Uuid {
+        if self.copied_from.is_some() { self.entry.id } else { self.log }
+    }
 }

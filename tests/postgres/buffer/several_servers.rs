@@ -168,6 +168,29 @@ fn peer_that_restarts_alone_has_the_last_event_and_acknowledgment() {
 }
 
 #[test]
+fn buffered_event_pages_although_its_server_has_stopped() {
+    let database = Server::start();
+    let link = Front::start();
+    let mut setup = Setup::new(database.new_url(), BUFFER);
+    let mut second = add_peer(&setup, "two", &link);
+    second
+        .wait_until("the configuration is saved", TIMEOUT, || is_saved_in_plain_text(&second, "Asia/Tokyo"));
+
+    database.crash();
+    setup.assert_buffered("trigger", "db1");
+    setup.rig.kill9();
+    second.restart_without_database();
+    setup.wait_for_email("disk of db1");
+    second.ok(&["ack", "db1"]);
+
+    database.up();
+    wait_for_recovery(&second);
+    setup.rig.up();
+    setup.wait_for_output("pd status", "outage buffer: empty");
+    assert_eq!(triggered(&setup.rig), "");
+}
+
+#[test]
 fn frozen_peer_does_not_keep_events_from_the_others() {
     let database = Server::start();
     let links = [Front::start(), Front::start()];

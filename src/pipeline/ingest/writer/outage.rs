@@ -11,7 +11,7 @@ use pd_store::journal::Seq;
 use uuid::Uuid;
 
 use super::{Input, OnFailure, Task, Written, confirm, reject};
-use crate::buffer::{APPEND_TIMEOUT, Buffer, Incoming, Slot};
+use crate::buffer::{APPEND_TIMEOUT, Appended, Buffer, Incoming, Slot};
 use crate::ingest::{Deps, IngestError, registration};
 
 const RECONNECT_BACKOFF: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(2));
@@ -94,8 +94,11 @@ impl Task {
         let incoming: Vec<_> =
             waiting.iter().map(|input| Incoming { source: input.source, records: &input.record }).collect();
         match buffer.append(&incoming, unconfirmed).await {
-            Ok(stored) => {
+            Ok(Appended { stored, entry }) => {
                 self.admission.appended(first, began, waiting.len());
+                if let Some(entry) = entry {
+                    buffer.copy_buffered(entry, waiting.len()).await;
+                }
                 for (input, is_stored) in waiting.into_iter().zip(stored) {
                     let result = if is_stored {
                         Ok(Written::BUFFERED)
