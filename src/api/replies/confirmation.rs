@@ -140,7 +140,7 @@ pub(super) fn rejection_text(rejection: &ReplyRejection) -> String {
         // The example uses a placeholder, because a real number would suggest an incident and an action that the
         // user may not intend.
         ReplyRejection::Ambiguous(_) => {
-            "Which incident? Reply again with its number, as in: ack #N, resolve #N or snooze #N"
+            "Which incident? Repeat your reply with its number, as in: ack #N, escalate #N or resolve #N"
         }
     };
     text.to_owned()
