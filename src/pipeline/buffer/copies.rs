@@ -1,7 +1,6 @@
 //! Copies what a server has just stored to its peers and its disk. If it fails together with the database, nobody could
 //! otherwise page for its last events. The copies are never replayed, because the database has them.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -12,10 +11,12 @@ use pd_store::journal::{Entry, JournalName, Seq};
 use tokio::sync::{mpsc, oneshot};
 use uuid::Uuid;
 
-use super::events::{RECENT_BYTES_MAX, RECENT_FOR};
+use super::stored_batches::StoredBatches;
 use super::{Buffer, EVENTS_FORMAT, Slot, Throttle};
 use crate::peers::{BufferedEntry, Cursors, Request};
 
+/// How long an unprocessed batch is kept while the database works.
+const KEPT_FOR: Duration = Duration::from_secs(30);
 /// All clients together wait for the peers for about `1 / PEER_TIME_SHARE` of the time, so a flood is only partly copied.
 const PEER_TIME_SHARE: usize = 50;
 /// The same for the disk. It gets less, so that the peers' disks leave time for copies in their memory.
@@ -33,7 +34,9 @@ const SAVE_REQUESTS_MAX: usize = 16;
 type SaveRequest = oneshot::Sender<()>;
 
 pub(super) struct Copies {
-    kept: Mutex<BTreeMap<Slot, KeptCopy>>,
+    own: Mutex<StoredBatches>,
+    /// The batches of peers and of earlier processes.
+    others: Mutex<StoredBatches>,
     peer_throttle: Mutex<Throttle>,
     disk_throttle: Mutex<Throttle>,
     outage_throttle: Mutex<Throttle>,
@@ -41,20 +44,12 @@ pub(super) struct Copies {
     save_requests: tokio::sync::Mutex<mpsc::Receiver<SaveRequest>>,
 }
 
-/// A batch that a peer or an earlier process has stored.
-struct KeptCopy {
-    entry: Entry,
-    /// In monotonic time. No copy expires during an outage.
-    expires_at: Duration,
-    /// Whether the state has had the copy's intake. Once that is gone again, all its events have been processed.
-    was_intake_known: bool,
-}
-
 impl Copies {
     pub(super) fn new() -> Self {
         let (request_save, save_requests) = mpsc::channel(SAVE_REQUESTS_MAX);
         Self {
-            kept: Mutex::default(),
+            own: Mutex::default(),
+            others: Mutex::default(),
             peer_throttle: Mutex::new(Throttle::new(BURST)),
             disk_throttle: Mutex::new(Throttle::new(BURST)),
             outage_throttle: Mutex::new(Throttle::new(BURST)),
@@ -68,7 +63,7 @@ impl Buffer {
     /// Copies a stored batch of events, while `clients` wait for its confirmation.
     pub(crate) async fn copy_batch(&self, writer: Uuid, slot: Slot, body: Bytes, clients: usize) {
         let entry = Entry { writer, ..self.entry(EVENTS_FORMAT, body) };
-        self.note_stored(slot, entry.clone());
+        self.keep(&self.0.copies.own, slot, entry.clone(), KEPT_FOR);
         let request = Request::KeepCopy(slot, entry);
         let weight = PEER_TIME_SHARE * clients;
         let to_peers = self.throttled(&self.0.copies.peer_throttle, weight, self.0.peers.broadcast(&request));
@@ -124,46 +119,41 @@ impl Buffer {
     /// Keeps a peer's batch until it has been processed.
     pub(crate) fn keep_copy(&self, slot: Slot, entry: Entry) {
         // Without the database, this server could not tell when the events have been processed.
-        if self.local().is_some() {
-            return;
-        }
-        let was_intake_known = self.0.live_state.borrow().intakes.contains_key(&slot.intake);
-        let expires_at = self.0.clock.monotonic() + RECENT_FOR;
-        let mut kept = self.0.copies.kept.lock();
-        let bytes: usize = kept.values().map(|copy| copy.entry.body.len()).sum();
-        if bytes < RECENT_BYTES_MAX {
-            kept.insert(slot, KeptCopy { entry, expires_at, was_intake_known });
+        if self.local().is_none() {
+            self.keep(&self.0.copies.others, slot, entry, KEPT_FOR);
         }
     }
 
     /// Keeps an earlier process's batch until the current outage ends.
     pub(crate) fn restore_copy(&self, slot: Slot, entry: Entry) {
-        let copy = KeptCopy { entry, expires_at: Duration::ZERO, was_intake_known: false };
-        self.0.copies.kept.lock().insert(slot, copy);
+        self.keep(&self.0.copies.others, slot, entry, Duration::ZERO);
+    }
+
+    fn keep(&self, batches: &Mutex<StoredBatches>, slot: Slot, entry: Entry, kept_for: Duration) {
+        let state = self.last_known_state();
+        batches.lock().insert(slot, entry, &state, self.0.clock.monotonic() + kept_for);
     }
 
     /// Returns the batches that this server or a peer has stored, and the incidents stage has yet to process.
     pub(crate) fn unprocessed(&self, consumed: impl Fn(&JournalName) -> Seq) -> Vec<(Slot, Entry)> {
-        let mut batches = self.0.recent.lock().unprocessed(self.0.clock.monotonic(), &consumed);
-        for (slot, copy) in &*self.0.copies.kept.lock() {
-            if consumed(&JournalName::intake_events(slot.intake)) <= slot.seq {
-                batches.push((*slot, copy.entry.clone()));
-            }
-        }
-        batches
+        self.drop_processed_copies(consumed);
+        [&self.0.copies.own, &self.0.copies.others].map(|batches| batches.lock().to_vec()).concat()
+    }
+
+    pub(super) fn take_own_unprocessed(&self, consumed: impl Fn(&JournalName) -> Seq) -> Vec<(Slot, Entry)> {
+        self.drop_processed_copies(consumed);
+        std::mem::take(&mut *self.0.copies.own.lock()).to_vec()
     }
 
     pub(crate) fn drop_processed_copies(&self, consumed: impl Fn(&JournalName) -> Seq) {
-        let state = self.last_known_state();
-        let is_outage = self.local().is_some();
-        let now = self.0.clock.monotonic();
-        self.0.copies.kept.lock().retain(|slot, copy| {
-            let is_intake_known = state.intakes.contains_key(&slot.intake);
-            let is_processed = consumed(&JournalName::intake_events(slot.intake)) > slot.seq
-                || (copy.was_intake_known && !is_intake_known);
-            copy.was_intake_known = is_intake_known;
-            !is_processed && (is_outage || now < copy.expires_at)
-        });
+        for batches in [&self.0.copies.own, &self.0.copies.others] {
+            // Lock first. With an older state than a batch has seen, its new intake would seem to be closed.
+            let mut batches = batches.lock();
+            batches.drop_processed(&self.last_known_state(), &consumed);
+            if self.local().is_none() {
+                batches.drop_expired(self.0.clock.monotonic());
+            }
+        }
     }
 
     /// Returns the undecided copies whose senders are gone. A server that is still present buffers its own events.
@@ -174,13 +164,13 @@ impl Buffer {
         if present.iter().any(|peer| peer.synced.position > position) {
             return orphaned;
         }
-        for (&slot, KeptCopy { entry, .. }) in &*self.0.copies.kept.lock() {
+        for (slot, entry) in self.0.copies.others.lock().to_vec() {
             let is_decided = cursors.get(&slot.intake) > Some(&slot.seq);
             if !is_decided && !present.iter().any(|peer| peer.process == entry.writer) {
                 orphaned.push(BufferedEntry {
                     log: slot.intake,
                     seq: slot.seq,
-                    entry: entry.clone(),
+                    entry,
                     stored_at: Some(slot),
                     copied_from: None,
                 });
@@ -190,6 +180,6 @@ impl Buffer {
     }
 
     pub(crate) fn copy_of(&self, slot: Slot) -> Option<Entry> {
-        Some(self.0.copies.kept.lock().get(&slot)?.entry.clone())
+        self.0.copies.others.lock().get(slot)
     }
 }

@@ -1,7 +1,6 @@
 //! Makes events available for paging during an outage: the buffered ones, and those that the database stored just
 //! before it failed.
 
-use std::collections::VecDeque;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -12,48 +11,14 @@ use super::{Buffer, Incoming, Slot};
 use crate::intake_journal::BufferedEvents;
 use crate::peers::{BufferedEntry, Cursors, Request, Response};
 
-pub(super) const RECENT_FOR: Duration = Duration::from_secs(30);
-pub(super) const RECENT_BYTES_MAX: usize = 2 << 20;
 const PEER_READ_TIMEOUT: Duration = Duration::from_millis(800);
 
-/// The batches that this server has most recently stored in the database.
-#[derive(Default)]
-pub(super) struct RecentBatches {
-    batches: VecDeque<(Duration, Slot, Entry)>,
-    bytes: usize,
-}
-
-impl RecentBatches {
-    pub(super) fn unprocessed(
-        &self,
-        now: Duration,
-        consumed: impl Fn(&JournalName) -> Seq,
-    ) -> Vec<(Slot, Entry)> {
-        let unprocessed = self.batches.iter().filter(|(stored_at, slot, _)| {
-            now <= *stored_at + RECENT_FOR && consumed(&JournalName::intake_events(slot.intake)) <= slot.seq
-        });
-        unprocessed.map(|(_, slot, entry)| (*slot, entry.clone())).collect()
-    }
-}
-
 impl Buffer {
-    pub(super) fn note_stored(&self, slot: Slot, entry: Entry) {
-        let mut recent = self.0.recent.lock();
-        recent.bytes += entry.body.len();
-        recent.batches.push_back((self.0.clock.monotonic(), slot, entry));
-        while recent.bytes > RECENT_BYTES_MAX
-            && let Some((_, _, oldest)) = recent.batches.pop_front()
-        {
-            recent.bytes -= oldest.body.len();
-        }
-    }
-
     /// Buffers the events that are stored but not yet processed, which would otherwise page only after the outage.
     /// The replay finds them in the database, and skips them.
     pub(crate) async fn buffer_unprocessed(&self, consumed: impl Fn(&JournalName) -> Seq) {
         let _appending = self.0.appending.lock().await;
-        let recent = std::mem::take(&mut *self.0.recent.lock());
-        for (slot, entry) in recent.unprocessed(self.0.clock.monotonic(), consumed) {
+        for (slot, entry) in self.take_own_unprocessed(consumed) {
             let events = super::log::split_by_source(&entry.body);
             let incoming: Vec<_> =
                 events.iter().map(|(source, records)| Incoming { source: Some(*source), records }).collect();

@@ -13,6 +13,7 @@ mod peer_events;
 mod saved_state;
 mod shares;
 mod status;
+mod stored_batches;
 mod throttle;
 
 use std::sync::Arc;
@@ -30,7 +31,6 @@ use tokio::sync::{mpsc, watch};
 use uuid::Uuid;
 
 use self::copies::Copies;
-use self::events::RecentBatches;
 use self::log::NOTE_FORMAT;
 use self::peer_events::PeerEvents;
 use self::saved_state::SavedState;
@@ -96,7 +96,6 @@ struct Shared {
     logs: Mutex<Vec<Log>>,
     observed: Mutex<Observed>,
     peers: Peers,
-    recent: Mutex<RecentBatches>,
     copies: Copies,
     peer_events: PeerEvents,
     local: OrderedWatch<Option<LocalView>>,
@@ -152,7 +151,6 @@ impl Buffer {
         let (requests, incoming) = mpsc::channel(REQUESTS_MAX);
         Ok(Self(Arc::new(Shared {
             peers,
-            recent: Mutex::default(),
             copies: Copies::new(),
             peer_events,
             local: OrderedWatch::default(),

@@ -95,13 +95,14 @@ impl<'deps> Saver<'deps> {
     pub(super) async fn save(&mut self) -> Result<(), Error> {
         let Deps { buffer, env, incidents, .. } = self.deps;
         let began = env.clock.monotonic();
+        // In this order, a batch that is processed meanwhile is in at least one of the two.
+        let batches = buffer.unprocessed(|journal| incidents.consumed(journal));
         let replica = Arc::clone(&incidents.replica.borrow());
         if replica.next == Seq::FIRST || !buffer.is_usable() || buffer.local().is_some() {
             return Ok(());
         }
         let notify = notify_backlog::state_at(self.deps, replica.next, BYTES_MAX);
         let state = LocalState::new(Arc::clone(&replica.state), notify, SyncPoint::default());
-        let batches = buffer.unprocessed(|journal| replica.consumed(journal));
         let slots = batches.iter().map(|(slot, _)| *slot).collect();
 
         let on_disk = self.on_disk.take().filter(|_| began < self.renew_at);
