@@ -124,6 +124,7 @@ fn incident_facts_replay_to_expected_state() {
             "7/history-incidents.jsonl",
             "8/format-incidents.jsonl",
             "8/paging-incidents.jsonl",
+            "8/users-incidents.jsonl",
         ],
         &JournalName::incidents(),
     );
@@ -249,6 +250,7 @@ fn commands_are_readable() {
         "7/response-commands.jsonl",
         "8/archived-commands.jsonl",
         "8/outage-commands.jsonl",
+        "8/users-commands.jsonl",
     ]
     .iter()
     .flat_map(|file| lines(file))

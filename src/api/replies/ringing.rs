@@ -207,6 +207,7 @@ mod tests {
         let account = Account {
             id_key: IdKey::new([1, 2]),
             id_shifts: Vec::new(),
+            default_user_role: None,
             founded_at: Timestamp::EPOCH,
             fallback_user: user,
             epoch: 0,

@@ -163,6 +163,7 @@ mod tests {
             account: Some(Account {
                 id_key: IdKey::new([1, 2]),
                 id_shifts: Vec::new(),
+                default_user_role: None,
                 founded_at: at(0),
                 fallback_user: "PUSER12".parse::<UserId>().unwrap(),
                 epoch: 0,

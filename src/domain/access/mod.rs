@@ -3,6 +3,7 @@
 pub mod actor;
 pub mod credential;
 pub mod sign_in;
+pub mod team_sync;
 pub mod token;
 
 use super::user::Role;

@@ -11,6 +11,7 @@ use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::credential::Origin;
+use super::team_sync::SyncProblem;
 use super::token::SessionKind;
 use crate::id::{ContactMethodId, TokenId};
 
@@ -57,6 +58,9 @@ pub struct SignIns {
     /// keeps SSO from recreating the user. Added in format 7.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deleted_email: Option<Arc<str>>,
+    /// Why the user's teams did not follow their groups at the last SSO sign-in. Added in format 8.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub team_problems: Vec<SyncProblem>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]

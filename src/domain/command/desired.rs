@@ -80,7 +80,7 @@ pub struct DesiredUser {
     pub email: Sealed,
     /// 1 to 100 characters.
     pub name: Arc<str>,
-    /// Defaults to [`Role::User`] for a new user.
+    /// A new user without one gets the account's default role.
     pub role: Option<Role>,
     /// An IANA time zone. Defaults to UTC for a new user.
     pub time_zone: Option<Arc<str>>,

@@ -41,6 +41,7 @@ impl Operation {
             Self::CreateIntegration { integration, .. } if has_key_scope(&integration.setup) => FORMAT_8,
             Self::UpdateIntegration { setup, .. } if has_key_scope(setup) => FORMAT_8,
             Self::PublishArchivedEvent(_) | Self::ReserveNumbers { .. } => FORMAT_8,
+            Self::SetDefaultUserRole { .. } | Self::SyncTeams { .. } => FORMAT_8,
             Self::RecordActivity(activity) if activity.needs_format_7() => FORMAT_7,
             Self::RevokeDevices { .. } | Self::UnlinkIdentity { .. } => FORMAT_7,
             Self::AddDependencies(_) | Self::RemoveDependencies(_) | Self::ChangeTags(_) => FORMAT_7,

@@ -14,6 +14,7 @@ use super::{
     NewUser, NotificationRuleFields, PolicyChange, ResealedKey, ServiceChange, UserChange,
 };
 use crate::access::sign_in::{CodeKind, NewSession, Proof};
+use crate::access::team_sync::MappedTeam;
 use crate::command::ProviderSignIn;
 use crate::command::stored_object::StoredObject;
 use crate::event::routing_key::RoutingKey;
@@ -39,10 +40,10 @@ use crate::service::heartbeat::{HeartbeatChange, NewHeartbeat};
 use crate::service::maintenance::WindowChange;
 use crate::span::Span;
 use crate::system::activity::Activity;
-use crate::user::Preferences;
 use crate::user::consent::{Address, ConsentChange};
 use crate::user::subscription::WeeklyReport;
 use crate::user::team::TeamChange;
+use crate::user::{Preferences, Role};
 
 /// A requested operation. IDs for new objects are assigned by the stage when it decides the operation. Secrets and
 /// contact data are already sealed.
@@ -506,6 +507,16 @@ pub enum Operation {
     },
     /// Send webhook subscriptions the event for a note or status update that has been added to an archived incident.
     PublishArchivedEvent(ScopedEvent),
+    /// Choose the role of users who are created without one. `None` restores the built-in defaults.
+    SetDefaultUserRole {
+        role: Option<Role>,
+    },
+    /// Make a user's team memberships follow their SSO groups. Only the server submits this.
+    SyncTeams {
+        user: UserId,
+        /// `None` if the identity provider did not report the user's groups.
+        teams: Option<Vec<MappedTeam>>,
+    },
 }
 
 impl Operation {

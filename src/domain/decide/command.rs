@@ -9,7 +9,7 @@ use super::incidents::handover;
 use super::on_call::{history, moved_shifts};
 use crate::access::actor::Actor;
 use crate::command::{Command, CommandOutput, CommandResult, Operation, Rejection, min_format};
-use crate::decide::access::{administrators, credentials, secrets, sign_in, token};
+use crate::decide::access::{administrators, credentials, secrets, sign_in, team_sync, token};
 use crate::decide::configuration::{audit, configure, object, tag};
 use crate::decide::events::replay;
 use crate::decide::events::rule_commands;
@@ -197,6 +197,7 @@ pub(crate) fn execute_for(
         Operation::UpdateUser { id, change } => user::update(draft, *id, change),
         Operation::DeleteUser { id } => user::delete(draft, *id),
         Operation::ChooseLastResort { user } => user::choose_last_resort(draft, *user),
+        Operation::SetDefaultUserRole { role } => user::set_default_role(draft, *role),
         Operation::CreateContactMethod { user, method } => {
             contact_method::with_verification_codes(draft, actor, *user, |draft| {
                 user::create_method(draft, *user, method)
@@ -308,6 +309,7 @@ pub(crate) fn execute_for(
             sign_in::by_code(draft, *user, *nonce, *proof, session)
         }
         Operation::SignInByProvider(provider_sign_in) => sign_in::by_provider(draft, provider_sign_in),
+        Operation::SyncTeams { user, teams } => team_sync::sync(draft, *user, teams.as_deref()),
         Operation::ChangeRotation { schedule, layers, change } => {
             undo::change_shifts(draft, user, |draft| rotation::change(draft, *schedule, layers, change))
         }

@@ -8,7 +8,14 @@ use crate::notification::reply::conversation::Conversations;
 use crate::state::{Account, State};
 
 pub(super) fn create(state: &mut State, id_key: IdKey, at: Timestamp, fallback_user: UserId) {
-    let account = Account { id_key, founded_at: at, fallback_user, epoch: 0, id_shifts: Vec::new() };
+    let account = Account {
+        id_key,
+        founded_at: at,
+        fallback_user,
+        epoch: 0,
+        id_shifts: Vec::new(),
+        default_user_role: None,
+    };
     state.account.get_or_insert(account);
 }
 

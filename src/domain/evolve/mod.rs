@@ -56,6 +56,9 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         Fact::LastResortChosen { user } => {
             state.account.iter_mut().for_each(|account| account.fallback_user = user)
         }
+        Fact::DefaultUserRoleSet { role } => {
+            state.account.iter_mut().for_each(|account| account.default_user_role = role);
+        }
         Fact::IncidentIdsShifted(shift) => {
             state.account.iter_mut().for_each(|account| account.id_shifts.push(shift));
         }

@@ -66,7 +66,7 @@ use crate::system::clock_step::ClockCorrection;
 use crate::system::outage::{HandledTriggers, Reservation};
 use crate::user::subscription::WeeklyReport;
 use crate::user::team::Team;
-use crate::user::{Channel, ContactMethod, NotificationRule, Urgency, User};
+use crate::user::{Channel, ContactMethod, NotificationRule, Role, Urgency, User};
 
 /// A recorded change to the configuration or to an incident.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize, VariantNames, EnumDiscriminants)]
@@ -929,6 +929,10 @@ pub enum Fact {
     EventsUnapplied(Vec<Arc<Unapplied>>),
     LastResortChosen {
         user: UserId,
+    },
+    /// Added in format 8.
+    DefaultUserRoleSet {
+        role: Option<Role>,
     },
     ActivityRecorded(Box<Activity>),
     /// The stage itself detected a disruption, such as a stall, that no server had reported.

@@ -157,6 +157,7 @@ impl FactName {
             | Self::OrderMarked
             | Self::EventsUnapplied
             | Self::LastResortChosen
+            | Self::DefaultUserRoleSet
             | Self::ActivityRecorded
             | Self::AssigneeRemoved
             | Self::SignInsChanged

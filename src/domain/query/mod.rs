@@ -11,3 +11,4 @@ pub mod privacy;
 pub mod reachability;
 pub mod replies;
 mod subscriptions;
+mod team_sync;

@@ -56,9 +56,9 @@ use crate::system::activity::Ledger;
 use crate::system::audit::AuditLog;
 use crate::system::clock_step::ClockCorrection;
 use crate::system::outage::Outages;
-use crate::user::User;
 use crate::user::subscription::WeeklyReport;
 use crate::user::team::Team;
+use crate::user::{Role, User};
 
 /// Everything that decisions about incidents depend on.
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -226,6 +226,9 @@ pub struct Account {
     /// The offsets applied to incident IDs, one for each restore, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub id_shifts: Vec<IdShift>,
+    /// The role of users who are created without one, if an admin has chosen it. Added in format 8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub default_user_role: Option<Role>,
 }
 
 impl Account {
@@ -279,6 +282,16 @@ impl State {
     /// set up.
     pub fn last_resort(&self) -> Option<UserId> {
         self.account.as_ref().map(|account| account.fallback_user)
+    }
+
+    /// Returns the default role for new users, if an admin has chosen one.
+    pub fn chosen_user_role(&self) -> Option<Role> {
+        self.account.as_ref()?.default_user_role
+    }
+
+    /// Returns the role of a user who is created without one. As in PagerDuty, the built-in default is manager.
+    pub fn default_user_role(&self) -> Role {
+        self.chosen_user_role().unwrap_or(Role::User)
     }
 
     /// Replaces each incident that turned out to be a duplicate after a database outage with the one that was kept.

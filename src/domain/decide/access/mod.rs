@@ -4,4 +4,5 @@ pub(crate) mod administrators;
 pub(crate) mod credentials;
 pub(crate) mod secrets;
 pub(crate) mod sign_in;
+pub(crate) mod team_sync;
 pub(crate) mod token;

@@ -202,7 +202,10 @@ pub(crate) fn unlink(draft: &mut Draft, user: UserId) -> Result<CommandOutput, R
     if sign_ins_of(draft, user.id).identity.is_none() {
         return Err(check::invalid(format!("{} has no linked SSO account", user.name)));
     }
-    change(draft, user.id, |sign_ins| sign_ins.identity = None);
+    change(draft, user.id, |sign_ins| {
+        sign_ins.identity = None;
+        sign_ins.team_problems.clear();
+    });
     Ok(CommandOutput::Changed)
 }
 

@@ -28,6 +28,7 @@ enum Subject {
     Rules(RuleScope),
     Links,
     LastResort,
+    DefaultUserRole,
 }
 
 /// Emits an audit record for each configuration change since the savepoint. The bootstrap command is not audited.
@@ -66,6 +67,9 @@ fn changed_subjects(old: &State, new: &State) -> Vec<Subject> {
     if old.last_resort() != new.last_resort() {
         changed.push(Subject::LastResort);
     }
+    if old.chosen_user_role() != new.chosen_user_role() {
+        changed.push(Subject::DefaultUserRole);
+    }
     changed
 }
 
@@ -84,6 +88,7 @@ impl Subject {
             Self::Rules(RuleScope::Service(id)) => (Kind::EventRule.names().plural, Some(id.object_id())),
             Self::Links => ("page_links", None),
             Self::LastResort => ("last_resort", None),
+            Self::DefaultUserRole => ("default_user_role", None),
         }
     }
 
@@ -95,6 +100,7 @@ impl Subject {
             Self::Rules(RuleScope::Service(id)) => name(Kind::Service, id.object_id()),
             Self::Links => Some("incident page links".into()),
             Self::LastResort => Some("last resort".into()),
+            Self::DefaultUserRole => Some("default user role".into()),
         }
     }
 
@@ -110,6 +116,7 @@ impl Subject {
                 Some(serde_json::json!({ "revoked_at": at.map(Timestamp::to_iso) }))
             }
             Self::LastResort => Some(serde_json::json!({ "user": state.last_resort() })),
+            Self::DefaultUserRole => Some(serde_json::json!({ "role": state.chosen_user_role() })),
         }
     }
 }

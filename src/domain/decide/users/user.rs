@@ -13,7 +13,7 @@ use crate::query::access::destinations::is_account_email;
 use crate::user::channel::ExtraField;
 use crate::user::{
     Channel, ContactHealth, ContactMethod, DEFAULT_EMAIL_LABEL, NotificationRule, Occasion, Preferences,
-    Urgency, User,
+    Role, Urgency, User,
 };
 
 const NAME_MAX: usize = 100;
@@ -148,6 +148,18 @@ pub(crate) fn choose_last_resort(draft: &mut Draft, user: UserId) -> Result<Comm
     check::find::<User>(draft, user)?;
     if draft.state.last_resort() != Some(user) {
         draft.emit(Fact::LastResortChosen { user });
+    }
+    Ok(CommandOutput::Changed)
+}
+
+pub(crate) fn set_default_role(draft: &mut Draft, role: Option<Role>) -> Result<CommandOutput, Rejection> {
+    if matches!(role, Some(Role::Owner | Role::Admin)) {
+        return Err(check::invalid(
+            "the default role cannot be owner or admin: choose a lower role, and promote admins individually",
+        ));
+    }
+    if draft.state.chosen_user_role() != role {
+        draft.emit(Fact::DefaultUserRoleSet { role });
     }
     Ok(CommandOutput::Changed)
 }

@@ -149,6 +149,7 @@ impl Harness {
             fallback_user: user_id(),
             epoch: 0,
             id_shifts: Vec::new(),
+            default_user_role: None,
         };
         let state = IncidentsState { account: Some(account), ..Default::default() };
         let (incidents, newest) = watch::channel(state);

@@ -8,7 +8,7 @@ use crate::decide::check;
 use crate::decide::draft::Draft;
 use crate::decide::users::{notification_rule, user};
 use crate::id::{ContactMethodId, UserId};
-use crate::user::{Channel, ContactMethod, NotificationRule, Occasion, Role, Urgency, User};
+use crate::user::{Channel, ContactMethod, NotificationRule, Occasion, Urgency, User};
 
 pub(super) fn apply(draft: &mut Draft, desired: &DesiredUser) -> Result<(), Rejection> {
     let existing_user = super::user_by_email(draft, &desired.email.fingerprint);
@@ -58,7 +58,7 @@ fn create(draft: &mut Draft, desired: &DesiredUser) -> Result<UserId, Rejection>
         key: desired.key.clone(),
         name: desired.name.clone(),
         email: desired.email.clone(),
-        role: desired.role.unwrap_or(Role::User),
+        role: desired.role.unwrap_or(draft.state.default_user_role()),
         time_zone: desired.time_zone.clone().unwrap_or_else(|| "UTC".into()),
         job_title: desired.job_title.clone(),
         description: desired.description.clone(),

@@ -1,0 +1,34 @@
+//! Compares team memberships with those that SSO groups call for.
+
+use std::sync::Arc;
+
+use crate::access::team_sync::{MappedTeam, SyncProblem};
+use crate::id::{TeamId, UserId};
+use crate::state::State;
+use crate::user::team::{Team, TeamRole};
+
+impl MappedTeam {
+    /// Finds the team. An ID takes precedence, so that naming another team after it cannot divert the mapping.
+    pub fn find<'a>(&self, state: &'a State) -> Option<&'a Arc<Team>> {
+        let by_id = self.team.parse::<TeamId>().ok().and_then(|id| state.teams.get(&id));
+        by_id.or_else(|| state.teams.with_name(&self.team).next())
+    }
+
+    pub fn is_in_sync(&self, state: &State, user: UserId) -> bool {
+        self.current_role(state, user) == self.role
+    }
+
+    fn current_role(&self, state: &State, user: UserId) -> Option<TeamRole> {
+        self.find(state)?.members.iter().find(|member| member.user == user).map(|member| member.role)
+    }
+}
+
+impl SyncProblem {
+    /// Whether someone has since made the change manually.
+    pub fn is_fixed(&self, state: &State, user: UserId) -> bool {
+        match self {
+            Self::GroupsUnknown => false,
+            Self::NotApplied { mapped, .. } => mapped.is_in_sync(state, user),
+        }
+    }
+}
