@@ -242,6 +242,12 @@ pub(crate) fn delete(draft: &mut Draft, by: Agent, id: ServiceId) -> Result<Comm
     let service = check::find::<Service>(draft, id)?;
     check_unused(draft, id)?;
     incident::resolve_all(draft, by, &service)?;
+    // A window that has a condition but no services would hold the alerts of every other service.
+    for window in draft.state.windows.referrers(id).cloned().collect::<Vec<_>>() {
+        if window.condition.is_some() && window.services.iter().all(|covered| *covered == id) {
+            draft.emit(Fact::WindowDeleted { id: window.id, at: draft.now });
+        }
+    }
     draft.emit(Fact::ServiceDeleted { id });
     Ok(CommandOutput::Changed)
 }

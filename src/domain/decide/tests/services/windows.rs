@@ -244,3 +244,16 @@ fn new_end_time_applies_only_to_current_occurrence() {
         );
     }
 }
+
+#[test]
+fn conditional_window_is_deleted_with_its_last_service() {
+    let mut world = World::new();
+    let change = WindowChange {
+        services: Some(vec![world.service]),
+        condition: Some(Some(Condition::new("severity == 'critical'"))),
+        ..daily_from(0)
+    };
+    world.create(Operation::CreateWindow(Box::new(change)));
+    world.accepts(None, Operation::DeleteService { id: world.service });
+    assert!(world.state.windows.is_empty());
+}
