@@ -13,7 +13,8 @@ use pd_api::rest::error::Error;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 use pd_base::time::parse::{TimeError, TimeParser};
-use pd_domain::access::Access;
+use pd_domain::incident::Incident;
+use pd_domain::query::access::authorization::authorize_incident;
 use pd_domain::user::User;
 use pd_wire::endpoint::Call;
 use pd_wire::rest::reference::ReferenceInput;
@@ -53,7 +54,12 @@ pub(crate) fn invalid_time(error: TimeError) -> Error {
 
 impl AppContext {
     pub(crate) fn may_respond(&self) -> bool {
-        self.cx.access() >= Access::Respond
+        self.cx.may_respond()
+    }
+
+    /// Whether the user may take any action on this incident.
+    pub(crate) fn may_act_on(&self, incident: &Incident) -> bool {
+        authorize_incident(&self.cx.state, self.cx.principal(), incident).is_ok()
     }
 
     pub(crate) fn user_reference(&self) -> ReferenceInput {

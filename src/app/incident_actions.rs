@@ -93,7 +93,7 @@ async fn act(mut cx: AppContext, body: String) -> ApiResult {
     let field = |name| fields.get(name).unwrap_or_default();
     let act: Act =
         field("act").parse().map_err(|_| Error::invalid("the form is missing an action; reload the page"))?;
-    if !act.is_open_to_observers() {
+    if !act.is_open_to_observers() && !cx.may_respond() {
         cx.cx.require_permission_for(None)?;
     }
     // The API request repeats the text for each incident, so bound both the incident count and the text size first.

@@ -4,12 +4,11 @@
 use askama::Template;
 use pd_api::view::View;
 use pd_base::triage::Phase;
-use pd_domain::access::Access;
 use pd_domain::id::{IncidentNumber, UserId};
 use pd_domain::incident::Incident;
 use pd_domain::incident::responder::ResponderReply;
 use pd_domain::query::incidents::involvement::{Involvement, OwnIncidents};
-use pd_domain::query::replies::is_involved;
+use pd_domain::query::on_call::cover::may_respond;
 use pd_wire::rest::status_update::Recipients;
 
 use super::context::AppContext;
@@ -97,7 +96,7 @@ impl Fields {
             next_level: view.state.escalation_level(incident).saturating_add(1),
             assignees: [
                 choices("People", &view.state.users, |user| {
-                    by_name(user).filter(|_| user.role.access() >= Access::Respond)
+                    by_name(user).filter(|_| may_respond(view.state, user.id))
                 }),
                 choices("Escalation policies", &view.state.policies, by_name),
             ],
@@ -164,9 +163,9 @@ fn primary_link(incident: &Incident) -> Option<(String, String)> {
 }
 
 fn is_permitted(cx: &AppContext, incident: &Incident, act: Act) -> bool {
-    cx.may_respond()
+    cx.may_act_on(incident)
         || matches!(act, Act::Subscribe | Act::Unsubscribe)
-        || (act.is_open_to_observers() && is_involved(cx.user.id, incident))
+        || (act.is_open_to_observers() && incident.involves(cx.user.id))
 }
 
 fn is_applicable(cx: &AppContext, incident: &Incident, act: Act) -> bool {

@@ -11,6 +11,7 @@ use pd_api::routes::Routes;
 use pd_api::view::View;
 use pd_domain::access::Access::{Observe, Respond};
 use pd_domain::id::{ObjectId, PolicyId, UserId};
+use pd_domain::query::on_call::cover::may_respond;
 use pd_domain::query::on_call::{OnCallQuery, on_call_entries};
 use pd_domain::span::Span;
 use pd_wire::endpoint::{BodyLimit, undocumented};
@@ -76,7 +77,7 @@ async fn show(cx: AppContext) -> ApiResult {
             }),
             choices("People", &state.users, |user| {
                 let time_off = if state.absences.is_absent(user.id, cx.now) { " (time off)" } else { "" };
-                (user.role.access() >= Respond).then(|| format!("{}{time_off}", user.name))
+                may_respond(&cx.cx.state, user.id).then(|| format!("{}{time_off}", user.name))
             }),
         ],
         form_id: cx.cx.deps().ids.uuid(cx.now).to_string(),

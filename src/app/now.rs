@@ -14,7 +14,6 @@ use pd_domain::access::Access::Observe;
 use pd_domain::id::{ServiceId, UserId};
 use pd_domain::incident::Incident;
 use pd_domain::query::incidents::involvement::{Involvement, OwnIncidents};
-use pd_domain::query::replies::is_involved;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::overview::Overview;
@@ -183,7 +182,7 @@ fn card(cx: &AppContext, view: &View<'_>, incident: &Incident, involvement: Opti
         remark: request
             .or(update.map(|update| format!("{} {}: {}", update.time, update.sender, update.message))),
         can_acknowledge: incident.phase() == Phase::Triggered
-            && (cx.may_respond() || is_involved(cx.user.id, incident)),
+            && (cx.may_act_on(incident) || incident.involves(cx.user.id)),
     }
 }
 

@@ -151,6 +151,9 @@ async fn team(cx: AppContext, Path(id): Path<String>) -> ApiResult {
     let state = view.state;
     let mut page = ObjectPage::new(&cx, ON_CALL, &*team);
     page.add_fact("Description", team.description.as_deref());
+    if team.is_protected() {
+        page.add_fact("Protected", Some(&format!("Non-members are at most {}s", team.default_role.as_str())));
+    }
     page.add_tags(&view, team.id);
     page.incidents = open_incidents(&view, |incident| team.policies.contains(&incident.policy));
     page.related = vec![

@@ -12,6 +12,7 @@ use pd_base::zone::Zone;
 use pd_domain::access::Access::Respond;
 use pd_domain::id::ScheduleId;
 use pd_domain::on_call::schedule::Schedule;
+use pd_domain::query::on_call::cover::may_respond;
 use pd_domain::span::Span;
 use pd_domain::user::User;
 use pd_wire::endpoints;
@@ -94,7 +95,7 @@ async fn show(cx: AppContext, Query(form): Query<Fields>) -> ApiResult {
             Err(error) => return Err(error),
         }
     }
-    let responder = |user: &User| (user.role.access() >= Respond).then(|| user.name.to_string());
+    let responder = |user: &User| may_respond(&cx.cx.state, user.id).then(|| user.name.to_string());
     frame::show(&OverridePage {
         frame: cx.frame(ON_CALL, ""),
         schedule_name: schedule.name.to_string(),

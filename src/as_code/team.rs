@@ -7,7 +7,7 @@ use pd_base::kind::Kind;
 use pd_domain::command::desired::{Deletion, Desired, DesiredMember, DesiredTeam};
 use pd_domain::id::ObjectId;
 use pd_domain::object::fold_name;
-use pd_domain::user::team::{Member, Team};
+use pd_domain::user::team::{Member, Team, TeamRole};
 use pd_wire::configuration as file;
 
 use super::object::{ConfigObject, List};
@@ -32,6 +32,7 @@ impl ConfigObject for Team {
             name: self.name.to_string(),
             description: self.description.as_deref().map(str::to_owned),
             parent: self.parent.map(|parent| cx.name::<Self>(parent)),
+            default_role: self.is_protected().then(|| enum_name(self.default_role)),
             members: Some(members),
             test_before_shift: self.test_before_shift.map(format_duration),
         }
@@ -58,6 +59,12 @@ impl ConfigObject for Team {
             name: team.name.trim().into(),
             description: team.description.as_deref().map(Into::into),
             members,
+            default_role: reader.field(
+                &path,
+                "default_role",
+                team.default_role.as_deref(),
+                TeamRole::parse_default,
+            ),
             test_before_shift: reader.duration(&path, "test_before_shift", team.test_before_shift.as_ref()),
         };
         reader.push(path.clone(), Desired::Team(Box::new(desired)));

@@ -7,6 +7,7 @@ use pd_domain::id::ObjectId;
 use pd_domain::notification::team_channel::TeamChannel;
 use pd_domain::on_call::schedule::Schedule;
 use pd_domain::query::privacy::placeholder_id;
+use pd_domain::user::team::Team;
 use pd_pipeline::keyring::endpoint::EndpointChange;
 use pd_wire::configuration as file;
 
@@ -33,6 +34,7 @@ impl ConfigObject for TeamChannel {
             address,
             secret,
             handoffs: self.handoffs.iter().map(|id| cx.name::<Schedule>(*id)).collect(),
+            team: self.team.map(|id| cx.name::<Team>(id)),
         }
     }
 
@@ -62,9 +64,12 @@ impl ConfigObject for TeamChannel {
             EndpointChange { address, secret: team_channel.secret.clone(), ..EndpointChange::default() };
         let endpoint = cx.keyring.endpoint(existing.map(|current| &current.endpoint), change, cx.ids);
         let Some(endpoint) = reader.check(&path, endpoint) else { return };
-        let object = Self::requested(&team_channel.name, channel, endpoint, Vec::new());
-        let references =
-            team_channel.handoffs.iter().map(|name| (Kind::Schedule, name.trim().into())).collect();
+        let team = team_channel.team.clone().or_else(|| Some(cx.name::<Team>(existing?.team?)));
+        let team = team.filter(|name| !name.trim().is_empty());
+        let placeholder = team.as_ref().map(|_| ObjectId::FIRST.into());
+        let object = Self::requested(&team_channel.name, channel, endpoint, Vec::new(), placeholder);
+        let mut references = Vec::from_iter(team.map(|name| (Kind::Team, name.trim().into())));
+        references.extend(team_channel.handoffs.iter().map(|name| (Kind::Schedule, name.trim().into())));
         reader.push(path, Desired::Object(Box::new(DesiredObject { nth: 0, object, references })));
     }
 }

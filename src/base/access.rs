@@ -18,6 +18,16 @@ pub enum Access {
 }
 
 impl Access {
+    /// Returns the name that people use for the lowest role with this access.
+    pub fn role_name(self) -> &'static str {
+        match self {
+            Self::Observe | Self::ManageSelf => "observer",
+            Self::Respond => "responder",
+            Self::Configure => "manager",
+            Self::Administer => "admin",
+        }
+    }
+
     /// Describes what this level allows, as a phrase that completes the sentence "… may only …".
     pub fn phrase(self) -> &'static str {
         match self {

@@ -48,6 +48,16 @@ pub fn duration_in_words(duration: Duration) -> String {
     if parts.is_empty() { "0 seconds".to_owned() } else { parts.join(" ") }
 }
 
+/// Joins the first `shown_max` names, and counts the rest: `ann, bob and 3 more`.
+pub fn some_of(names: impl IntoIterator<Item = impl AsRef<str>>, shown_max: usize) -> String {
+    let mut names = names.into_iter();
+    let shown: Vec<String> = names.by_ref().take(shown_max).map(|name| name.as_ref().to_owned()).collect();
+    match names.count() {
+        0 => shown.join(", "),
+        more => format!("{} and {more} more", shown.join(", ")),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -13,7 +13,7 @@ use pd_base::time::Timestamp;
 use pd_domain::access::actor::Agent;
 use pd_domain::command::desired::{Deletion, Desired};
 use pd_domain::command::{CommandOutput, Operation, Rejection};
-use pd_domain::decide::{dry_run_configuration, keeps_administrator};
+use pd_domain::decide::{authorize_configuration, dry_run_configuration, keeps_administrator};
 use pd_domain::id::PriorityId;
 use pd_domain::object::fold_name;
 use pd_domain::state::State;
@@ -131,6 +131,9 @@ async fn plan(cx: &RequestContext, request: Apply) -> Result<DryRun, Error> {
     }
     let (state, desired) = try_changes(cx, start.clone(), desired, &names, now).await?;
     let desired = [renaming, desired].concat();
+    // Check the whole plan, because a large one is applied in several commands.
+    authorize_configuration(&cx.state, &state, cx.principal(), now)
+        .map_err(|rejection| Error::rejected(rejection, None))?;
     keeps_administrator(&cx.state, &state, now).map_err(|rejection| {
         invalid_configuration(error_lines(rejection).map(|error| format!("users: {error}")).collect())
     })?;

@@ -4,7 +4,7 @@ use pd_as_code::Unmanaged;
 use pd_base::time::Timestamp;
 use pd_domain::access::actor::Agent;
 use pd_domain::command::desired::{Deletion, Desired};
-use pd_domain::decide::dry_run_configuration;
+use pd_domain::decide::{authorize_configuration, dry_run_configuration};
 use pd_domain::state::State;
 use pd_wire::configuration::UnmanagedObject;
 
@@ -29,8 +29,9 @@ pub(super) async fn preview(
                 continue;
             }
             let dry_run = dry_run_configuration(&state, agent, &[Desired::Gone(object.deletion)], now);
+            let denial = authorize_configuration(&state, &dry_run.state, cx.principal(), now).err();
+            let rejection = dry_run.results.into_iter().find_map(Result::err).or(denial);
             state = dry_run.state;
-            let rejection = dry_run.results.into_iter().find_map(Result::err);
             found.push(listed(object, rejection.and_then(|rejection| error_lines(rejection).next())));
         }
         // Yield so that other requests can proceed.

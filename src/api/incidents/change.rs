@@ -120,7 +120,7 @@ fn change(cx: &RequestContext, incident: &Incident, update: IncidentUpdate) -> R
         resolution: resolution.filter(|text| !text.trim().is_empty()).map(Into::into),
     };
     if !is_response(cx, incident, &change) {
-        cx.require_permission_for(None)?;
+        cx.authorize_incident(incident)?;
     }
     Ok(change)
 }

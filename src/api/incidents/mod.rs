@@ -31,7 +31,6 @@ use std::sync::Arc;
 
 use pd_domain::id::{IncidentNumber, LongId};
 use pd_domain::incident::{ClosedIncident, Incident};
-use pd_domain::query::replies::is_involved;
 use pd_domain::state::State;
 use pd_store::archive::Archive;
 use pd_wire::endpoints;
@@ -89,22 +88,26 @@ impl RequestContext {
         self.find_changeable(id).await
     }
 
-    /// Fails unless the caller may respond to any incident, or is involved in this one.
+    /// Fails unless the caller is a responder, or is involved in this incident. For a responder, the incident's teams
+    /// are checked when the command is decided.
     pub(crate) async fn require_involvement(&self, id: &str) -> Result<(), Error> {
-        if !self.may_act_for_others() {
-            let found = self.find(id).await.ok();
-            let involved = self
-                .token
-                .user
-                .filter(|user| found.as_ref().is_some_and(|found| is_involved(*user, found.incident())));
-            if involved.is_none() {
-                let id = found.map_or_else(|| id.to_owned(), |found| format!("#{}", found.incident().number));
-                return Err(Error::denied(format!(
-                    "you are not assigned to incident {id}, and your role cannot respond to other incidents"
-                )));
-            }
+        if self.may_respond() {
+            return Ok(());
         }
-        Ok(())
+        let mut name = id.to_owned();
+        if let Ok(found) = self.find(id).await {
+            let incident = found.incident();
+            if self.token.user.is_some_and(|user| incident.involves(user)) {
+                return Ok(());
+            }
+            if !self.state.protected(self.state.policy_teams(incident.policy)).is_empty() {
+                return self.authorize_incident(incident);
+            }
+            name = format!("#{}", incident.number);
+        }
+        Err(Error::denied(format!(
+            "you are not assigned to incident {name}, and your role cannot respond to other incidents"
+        )))
     }
 }
 

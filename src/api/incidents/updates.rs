@@ -60,7 +60,7 @@ pub(super) async fn subscribe(
 ) -> ApiResult<Many<Subscription>> {
     let incident = cx.find(&id).await?.incident().number;
     let add = users(&request)?;
-    add.iter().try_for_each(|user| cx.require_permission_for(Some(*user)))?;
+    check_subscribers(&cx, &add)?;
     let operation = Operation::ChangeSubscribers { incident, add, remove: Vec::new() };
     cx.amend(incident, operation, &incident.to_string()).await?;
     let subscribable_id = cx.view()?.incident_id(incident);
@@ -81,7 +81,7 @@ pub(super) async fn unsubscribe(
 ) -> ApiResult<Unsubscribed> {
     let incident = cx.find(&id).await?.incident().clone();
     let remove = users(&request)?;
-    remove.iter().try_for_each(|user| cx.require_permission_for(Some(*user)))?;
+    check_subscribers(&cx, &remove)?;
     let known = remove.iter().filter(|user| incident.subscribers.contains(user)).count();
     let unknown = remove.len() - known;
     let operation = Operation::ChangeSubscribers { incident: incident.number, add: Vec::new(), remove };
@@ -105,4 +105,12 @@ fn users(request: &Subscribers) -> Result<Vec<UserId>, Error> {
         id.map_err(|error| Error::invalid(format!("{path}.subscriber_id: {error}")))
     };
     request.subscribers.iter().enumerate().map(user).collect()
+}
+
+/// Only responders may change other users' subscriptions.
+fn check_subscribers(cx: &RequestContext, users: &[UserId]) -> Result<(), Error> {
+    if cx.may_respond() {
+        return Ok(());
+    }
+    users.iter().try_for_each(|user| cx.require_permission_for(Some(*user)))
 }

@@ -1,5 +1,6 @@
 //! `/cover_requests`, a `pd` extension to PagerDuty's API.
 
+use pd_base::kind::Kind;
 use pd_base::zone::Zone;
 use pd_domain::access::Access::Configure;
 use pd_domain::command::{CommandOutput, Operation};
@@ -41,7 +42,7 @@ async fn create(mut cx: RequestContext, One(new): One<CoverCreate>) -> ApiResult
     let user = user.ok_or_else(|| {
         Error::invalid("cover_request.user: required because the token does not belong to a user")
     })?;
-    require_own(&cx, user)?;
+    require_own(&cx, schedule.id, user)?;
     let shifts = match new.within {
         Some(Period { start, end }) => {
             let time =
@@ -79,14 +80,18 @@ async fn accept(mut cx: RequestContext, id: String) -> ApiResult<One<Effect>> {
 
 async fn withdraw(mut cx: RequestContext, id: String) -> ApiResult<One<Cover>> {
     let request = find(&cx, &id)?;
-    let number = require_own(&cx, request.offer.user).map(|()| request.number)?;
+    let number = require_own(&cx, request.offer.schedule, request.offer.user).map(|()| request.number)?;
     cx.submit(Operation::WithdrawCover { number }, Some(&id)).await?;
     Ok(One(show(&cx, find(&cx, &id)?)?))
 }
 
-fn require_own(cx: &RequestContext, owner: UserId) -> Result<(), Error> {
-    if cx.access() >= Configure || cx.token.user == Some(owner) {
+fn require_own(cx: &RequestContext, schedule: ScheduleId, owner: UserId) -> Result<(), Error> {
+    if cx.token.user == Some(owner) {
         return Ok(());
+    }
+    let teams = cx.state.protected(cx.state.affected_teams(Kind::Schedule, schedule.object_id()));
+    if cx.access() >= Configure || !teams.is_empty() {
+        return cx.authorize(Configure, &teams, "create or withdraw cover requests for other users");
     }
     Err(Error::denied("only managers can create or withdraw cover requests for other users"))
 }

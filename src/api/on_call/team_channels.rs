@@ -16,7 +16,7 @@ use pd_wire::rest::team_channel::{self as wire, TeamChannelUpdate};
 
 use crate::rest::context::RequestContext;
 use crate::rest::error::{ApiResult, Error};
-use crate::rest::fields::{contains, ids_of};
+use crate::rest::fields::{contains, id_of, ids_of};
 use crate::rest::listing::Filter;
 use crate::rest::resource::{self, Editable, Resource};
 use crate::routes::Routes;
@@ -51,6 +51,7 @@ impl Resource for TeamChannel {
                 .map(|policy| view.reference(policy.id))
                 .collect(),
             handoffs: self.handoffs.iter().map(|id| view.reference(*id)).collect(),
+            team: self.team.map(|team| view.reference(team)),
             health: ContactHealth {
                 blocked_reason: view
                     .blocked_reason(self.channel, &self.endpoint)
@@ -86,7 +87,11 @@ impl Editable for TeamChannel {
             Some(schedules) => ids_of("team_channel.handoffs", schedules.iter())?,
             None => old.map(|old| old.handoffs.clone()).unwrap_or_default(),
         };
-        let object = Self::requested(name, channel, endpoint.map_err(Error::invalid)?, handoffs);
+        let team = match body.team {
+            Some(team) => team.map(|team| id_of("team_channel.team", &team)).transpose()?,
+            None => old.and_then(|old| old.team),
+        };
+        let object = Self::requested(name, channel, endpoint.map_err(Error::invalid)?, handoffs, team);
         Ok(Operation::Save { id: old.map(|old| old.id), object })
     }
 }

@@ -48,7 +48,7 @@ impl Resource for Team {
             test_before_shift_in_minutes: self
                 .test_before_shift
                 .map(|lead_time| lead_time.as_secs().div_ceil(60)),
-            default_role: "manager".to_owned(),
+            default_role: self.default_role.as_str().to_owned(),
         })
     }
 
@@ -62,12 +62,11 @@ impl Editable for Team {
     type Body = TeamUpdate;
 
     fn edit(_: &RequestContext, old: Option<&Self>, body: TeamUpdate) -> Result<Operation, Error> {
-        if let Some(role) = body.default_role.filter(|role| !role.is_empty() && role != "manager") {
-            return Err(Error::invalid(format!(
-                "team.default_role: `{role}` is not supported, because all users can see all teams and their \
-                 incidents; use `manager`"
-            )));
-        }
+        let default_role =
+            body.default_role.as_deref().filter(|role| !role.is_empty()).map(TeamRole::parse_default);
+        let default_role = default_role
+            .transpose()
+            .map_err(|error| Error::invalid(format!("team.default_role: {error}")))?;
         let parent = match body.parent {
             Some(parent) => Some(parent.map(|parent| id_of("team.parent", &parent)).transpose()?),
             // Terraform sends the whole team, and removes a parent by omitting it.
@@ -76,6 +75,7 @@ impl Editable for Team {
         let change = Box::new(TeamChange {
             // Drop an unchanged parent, so that only an actual change requires the newest storage format.
             parent: parent.filter(|parent| *parent != old.and_then(|old| old.parent)),
+            default_role,
             test_before_shift: body.test_before_shift_in_minutes.map(|value| value.map(minutes)),
             name: body.name.map(Into::into),
             description: body.description.map(|text| text.map(Into::into)),
@@ -99,9 +99,9 @@ impl RequestContext {
 /// Deletes the team but keeps its objects. `reassignment_team` transfers its policies to another team.
 async fn delete(mut cx: RequestContext, id: String) -> ApiResult<()> {
     let team = cx.object::<Team>(&id)?;
-    // Deleting a team that has subteams will fail, so do not transfer its policies in that case.
-    let has_subteams = cx.state.teams.referrers(team.id).next().is_some();
-    if let Some(new_team) = cx.query.get("reassignment_team").filter(|_| !has_subteams) {
+    if let Some(new_team) = cx.query.get("reassignment_team") {
+        // Do not transfer the policies if the deletion is going to be denied or rejected.
+        cx.decide_on_copy(Team::DELETE(team.id), None)?;
         let new_team = cx.object::<Team>(new_team)?.id;
         for policy in &team.policies {
             let change = Box::new(TeamChange { policy: Some((*policy, true)), ..TeamChange::default() });
@@ -118,15 +118,16 @@ async fn members(cx: RequestContext, id: String) -> ApiResult<Paged<wire::Member
     let view = cx.view()?;
     let member = |member: Member| wire::Member {
         user: view.reference(member.user),
-        role: role_name(member.role).to_owned(),
+        role: member.role.as_str().to_owned(),
     };
     Ok(Paged::new(members.into_iter().map(member).collect(), page))
 }
 
 async fn join(mut cx: RequestContext, (id, user): Ids, membership: Option<Membership>) -> ApiResult<()> {
     let membership = membership.unwrap_or_default();
-    let role =
-        membership.role.map_or(Ok(TeamRole::default()), |text| variant_of("role", &text, role_name))?;
+    let role = membership
+        .role
+        .map_or(Ok(TeamRole::default()), |text| variant_of("role", &text, TeamRole::as_str))?;
     let user = cx.object::<User>(&user)?.id;
     cx.change_team(&id, TeamChange { join: Some(Member { user, role }), ..TeamChange::default() }).await
 }
@@ -148,12 +149,4 @@ async fn policy(mut cx: RequestContext, (id, policy): Ids, belongs: bool) -> Api
 async fn schedule(mut cx: RequestContext, (id, schedule): Ids, belongs: bool) -> ApiResult<()> {
     let schedule = cx.object::<Schedule>(&schedule)?.id;
     cx.change_team(&id, TeamChange { schedule: Some((schedule, belongs)), ..TeamChange::default() }).await
-}
-
-fn role_name(role: TeamRole) -> &'static str {
-    match role {
-        TeamRole::Manager => "manager",
-        TeamRole::Responder => "responder",
-        TeamRole::Observer => "observer",
-    }
 }

@@ -213,6 +213,7 @@ impl Error {
             Rejection::CannotUndo { .. } => {
                 Self::new(StatusCode::CONFLICT, code::INVALID, "Cannot Be Undone", vec![text])
             }
+            Rejection::Denied { .. } => Self::denied(text),
             Rejection::Quarantined { .. } => Self::internal(text),
         }
     }

@@ -9,7 +9,7 @@ use pd_domain::id::IncidentNumber;
 use pd_domain::incident::responder::{Responder, ResponderReply};
 use pd_domain::incident::{Incident, LogEntry, Status};
 use pd_domain::notification::reply::ReplyGrant;
-use pd_domain::query::replies::{may_defer, may_reply, next_level};
+use pd_domain::query::replies::{authorize_reply, may_defer, next_level};
 use pd_domain::state::State;
 use pd_domain::user::{ContactHealth, Urgency, User};
 use pd_pipeline::keyring::reply_tokens::INCIDENTS_MAX;
@@ -211,7 +211,7 @@ fn facts(view: &View<'_>, incident: &Incident, reader: &Reader) -> Vec<(&'static
 }
 
 fn buttons(view: &View<'_>, state: &State, recipient: &TokenHolder, incident: &Incident) -> Buttons {
-    if !may_reply(&recipient.user, incident) {
+    if authorize_reply(state, &recipient.user, incident).is_err() {
         return Buttons::default();
     }
     let rate = incident.status != Status::Triggered && !incident.ratings().contains_key(&recipient.user.id);

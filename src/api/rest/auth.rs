@@ -8,10 +8,12 @@ use axum::extract::{MatchedPath, Request, State as Extract};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, HeaderValue, Method, header};
+use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 use pd_domain::access::Access;
 use pd_domain::access::token::{Scope, SessionKind, Token};
 use pd_domain::id::TokenId;
+use pd_domain::query::access::authorization::{self, Principal};
 use pd_domain::query::access::last_administrator;
 use pd_domain::state::State;
 use pd_pipeline::keyring::hex;
@@ -21,6 +23,7 @@ use subtle::ConstantTimeEq as _;
 
 use super::context::Api;
 use super::error::Error;
+use super::team_routes::RoleScope;
 use super::{body_limit, redaction, untrusted_text};
 
 const WINDOW: Duration = Duration::from_secs(60);
@@ -89,11 +92,39 @@ pub fn check_access(
         Some(SelfService::CheckedByHandler(_)) => true,
         None => false,
     });
-    if access >= route.access || is_own {
+    if access >= route.access || is_own || is_decided_by_teams(state, token, &route) {
         Ok(route)
     } else {
-        Err(access_denied(state, token, route.access, now))
+        Err(team_denial(state, token, &route, request.uri().path())
+            .unwrap_or_else(|| access_denied(state, token, route.access, now)))
     }
+}
+
+/// Returns a denial that names a protected team and who can help. The body has not been read yet, so the team is that
+/// of the object in the path, or else the caller's own.
+fn team_denial(state: &State, token: &Token, route: &Route, path: &str) -> Option<Error> {
+    if RoleScope::of(route) != RoleScope::Team {
+        return None;
+    }
+    let mut segments = path.split('/').skip(1);
+    let kind = segments.next().and_then(Kind::from_plural);
+    let id = segments.next().and_then(|id| id.parse().ok());
+    let (teams, action) = match kind.zip(id) {
+        Some((kind, id)) => (state.affected_teams(kind, id), "make this change"),
+        None => (
+            state.teams.referrers(token.user?).map(|team| team.id).collect(),
+            "make such changes, even in your own team",
+        ),
+    };
+    let denial =
+        authorization::authorize(state, Principal::of_token(state, token), route.access, &teams).err()?;
+    denial.is_by_team(state).then(|| Error::denied(denial.explain(state, action)))
+}
+
+/// Whether the caller has the route's role in some team. The affected teams are checked later.
+fn is_decided_by_teams(state: &State, token: &Token, route: &Route) -> bool {
+    RoleScope::of(route).accepts_team_role()
+        && Principal::of_token(state, token).highest_access(state) >= route.access
 }
 
 /// Looks up a route. A route that is missing from the table requires administrator access.
@@ -109,9 +140,9 @@ pub(crate) fn access_denied(state: &State, token: &Token, needed: Access, now: T
     let access = token.access(state);
     let user = token.user.and_then(|id| state.users.get(&id));
     let mut error = if user.is_some_and(|user| user.role.access() == access) {
-        let role = role_name(access);
+        let role = access.role_name();
         let article = if role.starts_with(['a', 'o']) { "an" } else { "a" };
-        format!("this needs the {} role; you are {article} {role}", role_name(needed))
+        format!("this needs the {} role; you are {article} {role}", needed.role_name())
     } else if token.session.is_some() {
         format!("this session can only {}", access.phrase())
     } else if access == Access::Configure {
@@ -125,16 +156,6 @@ pub(crate) fn access_denied(state: &State, token: &Token, needed: Access, now: T
         error.push_str(NO_ADMINISTRATOR_HINT);
     }
     Error::denied(error)
-}
-
-/// Returns the name that people use for the lowest role with this access.
-fn role_name(access: Access) -> &'static str {
-    match access {
-        Access::Observe | Access::ManageSelf => "observer",
-        Access::Respond => "responder",
-        Access::Configure => "manager",
-        Access::Administer => "admin",
-    }
 }
 
 pub(crate) fn authenticate(state: &State, headers: &HeaderMap, now: Timestamp) -> Result<Arc<Token>, Error> {

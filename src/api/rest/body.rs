@@ -29,7 +29,7 @@ pub async fn read<T: DeserializeOwned>(body: Body, envelope: Option<&str>) -> Re
 }
 
 /// Returns the bytes of a body that `body_limit` has already buffered.
-pub(super) async fn buffered(body: Body) -> Result<Bytes, Error> {
+pub(crate) async fn buffered(body: Body) -> Result<Bytes, Error> {
     to_bytes(body, BodyLimit::File.bytes()).await.map_err(|error| Error::internal(error.to_string()))
 }
 

@@ -13,7 +13,9 @@ use pd_domain::command::{Command, CommandOutput, CommandResult, Operation, Rejec
 use pd_domain::decide::{Decision, dry_run_command};
 use pd_domain::id::long_ids::LongIds;
 use pd_domain::id::{IdKey, ObjectId, UserId};
-use pd_domain::incident::{ClosedIncident, ResolveReason, Status};
+use pd_domain::incident::{ClosedIncident, Incident, ResolveReason, Status};
+use pd_domain::query::access::authorization::{Principal, authorize, authorize_incident};
+use pd_domain::query::ownership::Teams;
 use pd_domain::query::privacy::Viewer;
 use pd_domain::state::State;
 use pd_domain::state::tables::InState;
@@ -160,6 +162,32 @@ impl RequestContext {
 
     pub fn access(&self) -> Access {
         self.token.access(&self.state)
+    }
+
+    pub fn principal(&self) -> Principal {
+        Principal::of_token(&self.state, &self.token)
+    }
+
+    /// Checks the caller's access to something that affects `teams`. `action` completes "you cannot …".
+    pub(crate) fn authorize(&self, needed: Access, teams: &Teams, action: &str) -> Result<(), Error> {
+        authorize(&self.state, self.principal(), needed, teams)
+            .map_err(|denial| Error::denied(denial.explain(&self.state, action)))
+    }
+
+    /// Checks that the caller may take any action on this incident.
+    pub(crate) fn authorize_incident(&self, incident: &Incident) -> Result<(), Error> {
+        authorize_incident(&self.state, self.principal(), incident).map_err(|denial| {
+            if denial.is_by_team(&self.state) {
+                Error::denied(denial.explain(&self.state, &format!("change incident #{}", incident.number)))
+            } else {
+                auth::access_denied(&self.state, &self.token, Access::Respond, self.deps().clock.now())
+            }
+        })
+    }
+
+    /// Whether the caller is a responder in the account or in a protected team.
+    pub fn may_respond(&self) -> bool {
+        self.principal().highest_access(&self.state) >= Access::Respond
     }
 
     /// Whether the caller may make this request for every user, not only for itself.

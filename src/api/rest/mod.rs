@@ -11,6 +11,7 @@ pub(crate) mod paths;
 pub(crate) mod ranges;
 pub mod redaction;
 pub(crate) mod resource;
+pub mod team_routes;
 pub(crate) mod untrusted_text;
 
 // Re-exported so that handlers find all request helpers in one place. These modules live one layer down because

@@ -4,12 +4,18 @@
 use axum::extract::{Path, Request};
 use http::{HeaderValue, Method, Uri, header};
 use pd_base::kind::EVENTS_V2;
+use pd_domain::access::Access;
+use pd_domain::event::EventAction;
+use pd_domain::id::IntegrationId;
 use pd_domain::query::privacy::{key_of, placeholder_id};
 use pd_domain::service::Service;
 use pd_domain::state::State;
+use pd_pipeline::ingest::charset;
+use pd_sources::events_v2::{self, ParsedEvent};
 use pd_wire::endpoints;
 use tower::ServiceExt as _;
 
+use crate::rest::body;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{ApiResult, Error};
 use crate::routes::Routes;
@@ -27,7 +33,13 @@ async fn enqueue(cx: RequestContext, Path(id): Path<String>, request: Request) -
     })?;
     let key = HeaderValue::from_str(integration.routing_key.as_str())
         .map_err(|error| Error::internal(error.to_string()))?;
-    let (head, body) = request.into_parts();
+    let (head, mut body) = request.into_parts();
+    if !cx.principal().is_admin() && cx.state.has_protected_teams() {
+        let bytes = body::buffered(body).await?;
+        let parsed = events_v2::read(&bytes, charset(&head.headers).as_deref(), true).ok();
+        authorize_event(&cx, &service, integration.id, parsed.map(|(event, _)| event))?;
+        body = bytes.into();
+    }
     let mut event = Request::new(body);
     *event.method_mut() = Method::POST;
     *event.uri_mut() = Uri::from_static(if cx.is_dry_run() { "/dry_run/v2/enqueue" } else { "/v2/enqueue" });
@@ -36,6 +48,26 @@ async fn enqueue(cx: RequestContext, Path(id): Path<String>, request: Request) -
     event.headers_mut().insert("x-routing-key", key);
     let Ok(response) = cx.deps().event_routes.clone().oneshot(event).await;
     Ok(response)
+}
+
+/// Anyone may page a team, but acknowledging or resolving needs permission. An event that cannot be parsed here, such
+/// as a compressed one, may be either.
+fn authorize_event(
+    cx: &RequestContext,
+    service: &Service,
+    integration: IntegrationId,
+    event: Option<ParsedEvent>,
+) -> Result<(), Error> {
+    if event.as_ref().is_some_and(|event| event.action == EventAction::Trigger) {
+        return Ok(());
+    }
+    // The alert may have been routed or reassigned to another team.
+    let alert = event.and_then(|event| cx.state.open_alert(integration, &event.dedup_key?));
+    if let Some((incident, _)) = alert.and_then(|alert| cx.state.alert(alert)) {
+        return cx.authorize_incident(incident);
+    }
+    let action = format!("send service `{}` anything but a valid trigger event", service.name);
+    cx.authorize(Access::Respond, &cx.state.service_teams(service.id), &action)
 }
 
 /// Returns a copy of the event for a dry run. If the routing key is a redacted placeholder, it is replaced with the

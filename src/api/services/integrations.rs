@@ -7,6 +7,7 @@ use pd_as_code::checked_setup;
 use pd_base::integration::IntegrationKind;
 use pd_base::integration::settings::Settings;
 use pd_base::kind::EVENTS_V2;
+use pd_domain::access::Access;
 use pd_domain::command::{NewIntegration, Operation};
 use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::id::IntegrationId;
@@ -51,6 +52,8 @@ async fn get_instructions(
     (id, integration_id): Ids,
 ) -> ApiResult<One<wire::Instructions>> {
     let (_, integration) = find(&cx, &id, &integration_id)?;
+    let teams = cx.state.service_teams(cx.object::<Service>(&id)?.id);
+    cx.authorize(Access::Configure, &teams, "see this integration's key")?;
     let address = integration.email_address().unwrap_or_default();
     Ok(One(wire::Instructions {
         text: instructions(

@@ -1,11 +1,14 @@
 //! `POST /event_rules/trial`: shows what a rule would have done to past alerts, without storing anything.
 
 use futures_util::TryStreamExt as _;
+use pd_domain::access::Access::Configure;
 use pd_domain::access::actor::Agent;
 use pd_domain::analysis::report::pages;
 use pd_domain::command::desired::{Desired, DesiredRule};
 use pd_domain::decide::{RuleResult, dry_run_configuration, try_rule};
 use pd_domain::event::rule::{Rule, RuleScope};
+use pd_domain::query::access::authorization::authorize;
+use pd_domain::query::ownership::Teams;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::event_rule::EventRule;
@@ -33,7 +36,14 @@ async fn trial(cx: RequestContext, One(rule): One<EventRule>) -> ApiResult<One<R
     let rule =
         event_rules::rule_of(&cx, 0, EventRule { disabled: false, shadow: false, stop: true, ..rule })?;
     check(&cx, &rule)?;
-    let is_global = history::services(&cx)?.is_empty();
+    let services = history::services(&cx)?;
+    let is_global = services.is_empty();
+    if is_global {
+        cx.authorize(Configure, &Teams::new(), "try a global rule")?;
+    }
+    for service in services {
+        cx.authorize(Configure, &cx.state.service_teams(service), "try a rule on this service")?;
+    }
     let mut rows = Vec::new();
     let [mut tried, mut matched, mut failed, mut missing, mut paged, mut worth_paging] = [0_usize; 6];
     let mut incidents = history::incidents(&cx, history::range(&cx)?).await?;
@@ -41,6 +51,10 @@ async fn trial(cx: RequestContext, One(rule): One<EventRule>) -> ApiResult<One<R
         let incident = found.incident();
         let matched_before = matched;
         let Some(service) = cx.state.services.get(&incident.service) else { continue };
+        // A rule can read an event's routing key.
+        if authorize(&cx.state, cx.principal(), Configure, &cx.state.service_teams(service.id)).is_err() {
+            continue;
+        }
         let scope = if is_global { RuleScope::Global } else { RuleScope::Service(service.id) };
         let alerts: Vec<_> = incident.alerts.iter().filter(|alert| alert.moved.is_none()).collect();
         for alert in alerts {

@@ -26,7 +26,6 @@ use tokio::sync::{mpsc, oneshot};
 
 pub use self::hub::Hub;
 use pd_base::clock::within;
-use pd_domain::access::Access::{self};
 use pd_wire::endpoints;
 use pd_wire::stream::Hello;
 
@@ -119,7 +118,7 @@ fn hello(cx: &RequestContext, resumed: bool) -> Result<Hello, Error> {
         at: cx.deps().clock.now().to_iso_millis(),
         resumed,
         user: shown.map_err(|error| Error::internal(error.to_string()))?,
-        may_act: cx.access() >= Access::Respond,
+        may_act: cx.may_respond(),
     })
 }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use pd_base::kind::Kind;
 use pd_client::Client;
+use pd_domain::user::team::TeamRole;
 use pd_wire::configuration::{self as file, Member};
 
 use super::{Fields, names, set, set_duration, set_text};
@@ -27,6 +28,9 @@ pub(crate) struct Team {
     /// Users to remove (comma-separated)
     #[arg(long, value_name = "USER", value_delimiter = ',')]
     remove: Vec<String>,
+    /// Highest role of non-members: responder or observer protects the team, manager does not (admins only)
+    #[arg(long, value_name = "ROLE", value_parser = TeamRole::parse_default)]
+    default_role: Option<TeamRole>,
     /// Send a test page this long before each shift (0s to disable)
     #[arg(long, value_name = "DURATION", value_parser = length)]
     test_before_shift: Option<Duration>,
@@ -34,11 +38,11 @@ pub(crate) struct Team {
 
 impl Fields for Team {
     type Object = file::Team;
-    const EXAMPLES: &'static str =
-        "  $ pd team set platform --add hana --remove bob\n  $ pd team set platform --name core";
+    const EXAMPLES: &'static str = "  $ pd team set platform --add hana --remove bob\n  $ pd team set platform --name core\n  $ pd team set platform --default-role observer";
 
     async fn change(self, team: &mut file::Team, _: &Session, client: &Client) -> anyhow::Result<()> {
         set_text(&mut team.description, self.description);
+        team.default_role = self.default_role.map(|role| role.as_str().to_owned());
         set_duration(&mut team.test_before_shift, self.test_before_shift);
         let members = team.members.get_or_insert_default();
         for user in lookup::file_names(client, Kind::User, &self.remove).await? {
@@ -74,6 +78,9 @@ pub(crate) struct TeamChannel {
     /// Announce each handoff of these schedules, replacing the current list (comma-separated; '' for none)
     #[arg(long, value_name = "SCHEDULE", value_delimiter = ',')]
     handoffs: Option<Vec<String>>,
+    /// Owning team ('' for none)
+    #[arg(long, value_name = "TEAM")]
+    team: Option<String>,
 }
 
 impl Fields for TeamChannel {
@@ -90,6 +97,9 @@ impl Fields for TeamChannel {
         if let Some(mut schedules) = self.handoffs {
             schedules.retain(|name| !name.trim().is_empty());
             channel.handoffs = lookup::file_names(client, Kind::Schedule, &schedules).await?;
+        }
+        if self.team.is_some() {
+            channel.team = Some(super::name(client, Kind::Team, self.team).await?.unwrap_or_default());
         }
         set(&mut channel.address, self.address);
         set(&mut channel.kind, self.kind);

@@ -63,10 +63,11 @@ enum Command {
     Delete(Deletion),
 }
 
-const COLUMNS: [Column<Team>; 3] = [
+const COLUMNS: [Column<Team>; 4] = [
     shrinking("NAME", |team, _| Cell::new(&team.name)),
     column("ID", |team, _| Cell::new(&team.head.id)),
     wide("DESCRIPTION", |team, _| Cell::optional(&team.description)),
+    wide("DEFAULT ROLE", |team, _| Cell::new(&team.default_role)),
 ];
 
 const TEAMS: Object<Team> = Object::new(Kind::Team, &COLUMNS);
@@ -111,8 +112,15 @@ async fn create(session: &mut Session, name: &str, members: &[String], dry: DryR
 }
 
 fn describe(team: &Team, members: &[Typed<Member>]) -> String {
-    let about =
-        [escape(team.description.as_deref().unwrap_or_default()), labeled("parent team", &team.parent)];
+    let protection = match team.default_role.as_str() {
+        role @ ("responder" | "observer") => format!("protected: non-members are at most {role}s"),
+        _ => String::new(),
+    };
+    let about = [
+        escape(team.description.as_deref().unwrap_or_default()),
+        labeled("parent team", &team.parent),
+        protection,
+    ];
     let mut output = head(&team.head.id, &team.name, None, about);
     for member in members {
         output += &format!("  {}, {}\n", escape(member.user.name()), escape(&member.role));

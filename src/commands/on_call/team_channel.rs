@@ -47,6 +47,9 @@ struct Create {
     /// Announce each handoff of these schedules (comma-separated)
     #[arg(long, value_name = "SCHEDULE", value_delimiter = ',')]
     handoffs: Vec<String>,
+    /// Owning team
+    #[arg(long, value_name = "TEAM")]
+    team: Option<String>,
     #[command(flatten)]
     dry: DryRun,
 }
@@ -94,6 +97,7 @@ const SINGULAR: &str = Kind::TeamChannel.names().singular;
 fn describe(channel: &TeamChannel, times: &TimeFormat) -> String {
     let about = [
         escape(&format!("{} {}", channel.channel, channel.address)),
+        labeled("team", &channel.team),
         labeled("policies", &channel.escalation_policies),
         labeled("handoffs", &channel.handoffs),
         describe_health(&channel.health, times),
@@ -126,7 +130,12 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
         handoffs
             .push(ReferenceInput::new(Kind::Schedule, &lookup::id(&client, Kind::Schedule, schedule).await?));
     }
+    let team = match &args.team {
+        Some(name) => Some(ReferenceInput::new(Kind::Team, lookup::id(&client, Kind::Team, name).await?)),
+        None => None,
+    };
     let new = TeamChannelUpdate {
+        team: team.map(Some),
         name: Some(args.name.clone()),
         channel: Some(args.kind),
         address: Some(args.address),

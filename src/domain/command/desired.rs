@@ -115,6 +115,9 @@ pub struct DesiredTeam {
     /// Identifies the team.
     pub name: Arc<str>,
     pub description: Option<Arc<str>>,
+    /// `None` leaves it unchanged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub default_role: Option<TeamRole>,
     /// The complete list of members, or `None` to leave it unchanged.
     pub members: Option<Vec<DesiredMember>>,
     /// How long before each shift to send a test page to the incoming user, or `None` to disable test pages.

@@ -8,6 +8,7 @@ use crate::command::stored_object::StoredObject;
 use crate::format::{FIRST, FORMAT_7, FORMAT_8, PREVIOUS};
 use crate::on_call::policy::Target;
 use crate::service::IntegrationSetup;
+use crate::user::team::TeamRole;
 
 /// Checks that the data's format, `current`, is at least the format that an operation needs. This ensures that all
 /// servers sharing the data understand the operation.
@@ -67,6 +68,9 @@ impl Operation {
                 FORMAT_7
             }
             Self::RecordCalendar { details: Some(_), .. } => FORMAT_7,
+            Self::CreateTeam(change) | Self::UpdateTeam { change, .. } if protects(change.default_role) => {
+                FORMAT_8
+            }
             Self::CreateTeam(change) | Self::UpdateTeam { change, .. } if change.parent.is_some() => FORMAT_7,
             Self::CreatePolicy(change) | Self::UpdatePolicy { change, .. }
                 if change.rules.iter().flatten().flat_map(|rule| &rule.targets).any(Target::is_team) =>
@@ -178,6 +182,8 @@ impl Desired {
             {
                 FORMAT_8
             }
+            Self::Team(team) if protects(team.default_role) => FORMAT_8,
+            Self::Object(desired) if format_of_fields(&desired.object) == FORMAT_8 => FORMAT_8,
             Self::TeamParent { .. } | Self::Dependencies { .. } | Self::Shifts { .. } => FORMAT_7,
             Self::Service(service) if changes_orchestration(&service.change) => FORMAT_7,
             Self::Service(service)
@@ -220,9 +226,14 @@ fn format_of_kind(kind: Kind) -> u16 {
 
 fn format_of_fields(object: &StoredObject) -> u16 {
     match object {
+        StoredObject::TeamChannel(channel) if channel.team.is_some() => FORMAT_8,
         StoredObject::TeamChannel(channel) if !channel.handoffs.is_empty() => FORMAT_7,
         _ => PREVIOUS,
     }
+}
+
+fn protects(default_role: Option<TeamRole>) -> bool {
+    default_role.is_some_and(|role| role != TeamRole::Manager)
 }
 
 fn has_key_scope(setup: &IntegrationSetup) -> bool {

@@ -80,6 +80,9 @@ pub enum Rejection {
         /// Descriptions of the objects that use it.
         errors: Vec<String>,
     },
+    /// The actor lacks a permission in a team. Since format 8.
+    #[error("{reason}")]
+    Denied { reason: Arc<str> },
     #[error("this installation is already set up")]
     AlreadyFounded,
     /// Deciding the command failed because of a bug, and the command has been quarantined.

@@ -3,7 +3,7 @@
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::id::{ObjectId, ScheduleId};
+use crate::id::{ObjectId, ScheduleId, TeamId};
 use crate::notification::endpoint::Endpoint;
 use crate::notification::forward::Forward;
 use crate::notification::team_channel::TeamChannel;
@@ -63,11 +63,12 @@ impl TeamChannel {
         channel: Channel,
         endpoint: Endpoint,
         handoffs: Vec<ScheduleId>,
+        team: Option<TeamId>,
     ) -> Box<StoredObject> {
         let id = ObjectId::FIRST;
         let health = ContactHealth::default();
         let created_at = Timestamp::EPOCH;
-        Self { id, name: name.trim().into(), channel, endpoint, handoffs, health, created_at }.stored()
+        Self { id, name: name.trim().into(), channel, endpoint, handoffs, team, health, created_at }.stored()
     }
 
     pub fn stored(self) -> Box<StoredObject> {

@@ -9,7 +9,7 @@ use super::incidents::handover;
 use super::on_call::{history, moved_shifts};
 use crate::access::actor::Actor;
 use crate::command::{Command, CommandOutput, CommandResult, Operation, Rejection, min_format};
-use crate::decide::access::{administrators, credentials, secrets, sign_in, team_sync, token};
+use crate::decide::access::{administrators, credentials, permissions, secrets, sign_in, team_sync, token};
 use crate::decide::configuration::{audit, configure, object, tag};
 use crate::decide::events::replay;
 use crate::decide::events::rule_commands;
@@ -41,6 +41,7 @@ pub(super) fn decide(draft: &mut Draft, command: &Command) {
     let checkpoint = draft.savepoint();
     draft.written_at = delayed_commands::written_at(draft, command);
     let outcome = execute(draft, command).and_then(|output| {
+        permissions::check_since(draft, &checkpoint, command)?;
         delayed_commands::check_since(draft, &checkpoint, command)?;
         administrators::check_since(draft, &checkpoint, command.actor)?;
         credentials::check_since(draft, &checkpoint, command.actor)?;
@@ -132,6 +133,7 @@ pub(crate) fn execute_for(
     if draft.state.outages.is_local() {
         outage::check_operation(&draft.state, user, operation).map_err(check::invalid)?;
     }
+    permissions::check_action(draft, actor, operation)?;
     match operation {
         Operation::ReserveNumbers { node, highest } => Ok(outage::numbers::reserve(draft, node, *highest)),
         Operation::Bootstrap(setup) => bootstrap::bootstrap(draft, setup),

@@ -42,6 +42,7 @@ use services::heartbeat_pings;
 use system::{clock, lifecycle};
 
 pub use access::administrators::keeps_administrator;
+pub use access::permissions::authorize_configuration;
 pub use events::dry_run::{EventDryRun, dry_run_event};
 pub use events::rules::{RuleResult, RuleStep, try_rule};
 pub use incidents::archived::{AmendedIncident, amend_archived};

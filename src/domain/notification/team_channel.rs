@@ -9,7 +9,7 @@ use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::endpoint::Endpoint;
-use crate::id::{ObjectId, ScheduleId};
+use crate::id::{ObjectId, ScheduleId, TeamId};
 use crate::object::{Object, object_fields};
 use crate::user::ContactHealth;
 use crate::user::channel::Channel;
@@ -33,6 +33,9 @@ pub struct TeamChannel {
     /// The schedules whose handoffs are announced in this channel. Since format 7.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub handoffs: Vec<ScheduleId>,
+    /// The team that owns the channel. Since format 8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub team: Option<TeamId>,
     /// The delivery health of the team channel. If an API request sets this field, the value is ignored.
     #[serde(default, skip_serializing_if = "is_default")]
     pub health: ContactHealth,
@@ -56,6 +59,7 @@ impl Object for TeamChannel {
     object_fields!(Kind::TeamChannel, id: ObjectId, name: name);
 
     fn references(&self) -> Vec<ObjectId> {
-        self.handoffs.iter().map(|id| id.object_id()).collect()
+        let schedules = self.handoffs.iter().map(|id| id.object_id());
+        self.team.map(TeamId::object_id).into_iter().chain(schedules).collect()
     }
 }

@@ -7,6 +7,7 @@ pub(crate) mod forwarding;
 pub mod incidents;
 pub mod offboarding;
 pub mod on_call;
+pub mod ownership;
 pub mod privacy;
 pub mod reachability;
 pub mod replies;

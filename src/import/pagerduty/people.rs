@@ -154,7 +154,10 @@ pub(super) fn team(out: &mut Builder, team: &Field, names: &Names) {
     let description = verbatim(&team["description"]);
     let test = &team["test_before_shift_in_minutes"];
     let test_before_shift = seconds(test).map(|_| minutes(test));
-    out.team(id(team), Team { name, description, parent, members: Some(members), test_before_shift });
+    out.team(
+        id(team),
+        Team { name, description, parent, default_role: None, members: Some(members), test_before_shift },
+    );
 }
 
 /// Gives observers the `limited_user` role if they are responders in a team. In PagerDuty, team membership grants

@@ -102,6 +102,10 @@ pub struct Team {
     /// The name of the parent team.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parent: Option<String>,
+    /// The highest role of non-members. `responder` and `observer` protect the team. Only admins can change it.
+    /// Default: unchanged, or `manager` for a new team.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub default_role: Option<String>,
     /// The team's members. The list replaces all existing members. Default: unchanged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub members: Option<Vec<Member>>,
@@ -141,4 +145,7 @@ pub struct TeamChannel {
     /// The names of the schedules whose handoffs are announced here.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub handoffs: Vec<String>,
+    /// The name of the team that owns the channel, or `""` for none. Default: unchanged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub team: Option<String>,
 }

@@ -35,7 +35,8 @@ pub struct TeamUpdate {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(deserialize_with = "crate::empty::nullable_reference")]
     pub parent: Option<Option<ReferenceInput>>,
-    /// Only `manager` is accepted, because private teams are not supported.
+    /// The highest role of non-members: `manager`, or `responder` or `observer` to protect the team. Only admins can
+    /// change it. Private teams (`none`) are not supported.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(deserialize_with = "crate::empty::omitted")]
     pub default_role: Option<String>,

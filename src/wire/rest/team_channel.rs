@@ -21,6 +21,9 @@ pub struct TeamChannel {
     pub escalation_policies: Vec<Reference>,
     /// The schedules whose handoffs are announced here.
     pub handoffs: Vec<Reference>,
+    /// The team that owns the channel.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub team: Option<Reference>,
     #[serde(flatten)]
     pub health: ContactHealth,
 }
@@ -39,4 +42,8 @@ pub struct TeamChannelUpdate {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[serde(default, deserialize_with = "crate::empty::references")]
     pub handoffs: Option<Vec<ReferenceInput>>,
+    /// The team that owns the channel. Null removes it. Unchanged if omitted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "crate::empty::nullable_reference")]
+    pub team: Option<Option<ReferenceInput>>,
 }

@@ -56,6 +56,7 @@ fn known_values() -> Vec<(&'static str, &'static str, Value)> {
         ("ContactMethodInFile", "type", json!(user_channels)),
         ("NotificationRuleInFile", "on", variants::<Occasion>()),
         ("NotificationRuleInFile", "urgency", variants::<Urgency>()),
+        ("TeamInFile", "default_role", variants::<TeamRole>()),
         ("MemberInFile", "role", variants::<TeamRole>()),
         ("TeamChannelInFile", "type", json!(team_channels)),
         ("RestrictionInFile", "day", json!(DAYS)),

@@ -2,6 +2,7 @@
 
 pub(crate) mod administrators;
 pub(crate) mod credentials;
+pub(crate) mod permissions;
 pub(crate) mod secrets;
 pub(crate) mod sign_in;
 pub(crate) mod team_sync;

@@ -4,7 +4,7 @@ use pd_base::time::Timestamp;
 
 use crate::command::stored_object::StoredObject;
 use crate::decide::configuration::object::ObjectRules;
-use crate::id::{ObjectId, ScheduleId};
+use crate::id::{ObjectId, ScheduleId, TeamId};
 use crate::notification::team_channel::{ANNOUNCERS_MAX, COUNT_MAX, HANDOFFS_MAX, NAME_MAX, TeamChannel};
 use crate::object::validation::Errors;
 use crate::state::State;
@@ -42,6 +42,9 @@ impl ObjectRules for TeamChannel {
                 format!("handoffs: at most {ANNOUNCERS_MAX} team channels can announce one schedule")
             });
         }
+        if let Some(team) = self.team {
+            errors.unless(state.teams.contains_key(&team), || format!("team: team {team} not found"));
+        }
         let old = state.team_channels.get(&id);
         errors.unless(old.is_none_or(|old| old.channel == self.channel), || {
             "the type of a team channel cannot be changed: create a new channel".to_owned()
@@ -52,6 +55,8 @@ impl ObjectRules for TeamChannel {
     }
 
     fn with_references(&self, ids: &[ObjectId]) -> Box<StoredObject> {
-        Self { handoffs: ids.iter().copied().map(ScheduleId::from).collect(), ..self.clone() }.stored()
+        let mut ids = ids.iter().copied();
+        let team = self.team.and_then(|_| ids.next()).map(TeamId::from);
+        Self { team, handoffs: ids.map(ScheduleId::from).collect(), ..self.clone() }.stored()
     }
 }

@@ -205,7 +205,13 @@ fn team(world: &mut World, text: &str) {
         role: if name.starts_with('~') { TeamRole::Observer } else { TeamRole::Responder },
     };
     let members = Some(members.split_terminator(',').map(member).collect());
-    let team = DesiredTeam { name: name.into(), description: None, members, test_before_shift: None };
+    let team = DesiredTeam {
+        name: name.into(),
+        default_role: None,
+        description: None,
+        members,
+        test_before_shift: None,
+    };
     world.accepts(None, Operation::Configure(vec![Desired::Team(Box::new(team))]));
 }
 

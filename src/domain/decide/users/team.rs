@@ -12,7 +12,7 @@ use crate::on_call::policy::EscalationPolicy;
 use crate::on_call::schedule::Schedule;
 use crate::on_call::shift_notice::ADVANCE_MAX;
 use crate::user::User;
-use crate::user::team::{Member, Team, TeamChange};
+use crate::user::team::{Member, Team, TeamChange, TeamRole};
 
 const TEAMS_MAX: usize = 1_000;
 const MEMBERS_MAX: usize = 1_000;
@@ -45,6 +45,7 @@ fn new_team(draft: &Draft) -> Result<Team, Rejection> {
         name: "".into(),
         description: None,
         parent: None,
+        default_role: TeamRole::Manager,
         members: Vec::new(),
         policies: Vec::new(),
         schedules: Vec::new(),
@@ -148,8 +149,17 @@ pub(crate) fn delete(draft: &mut Draft, id: TeamId) -> Result<CommandOutput, Rej
 }
 
 fn apply_change(draft: &Draft, mut team: Team, change: &TeamChange) -> Result<Team, Rejection> {
-    let TeamChange { name, description, parent, join, leave, policy, schedule, test_before_shift } =
-        change.clone();
+    let TeamChange {
+        name,
+        description,
+        parent,
+        default_role,
+        join,
+        leave,
+        policy,
+        schedule,
+        test_before_shift,
+    } = change.clone();
     let mut errors = Errors::default();
     if let Some(name) = name {
         errors.unique_name::<Team>(draft, Some(team.id), &name, NAME_MAX);
@@ -166,6 +176,7 @@ fn apply_change(draft: &Draft, mut team: Team, change: &TeamChange) -> Result<Te
         });
     }
     team.parent = parent.unwrap_or(team.parent);
+    team.default_role = default_role.unwrap_or(team.default_role);
     if let Some(advance) = test_before_shift.flatten() {
         errors.duration("test_before_shift", advance, Duration::ZERO, ADVANCE_MAX);
     }

@@ -1,5 +1,6 @@
 //! Determines which permissions a credential grants, and what else is revoked along with a credential.
 
+pub mod authorization;
 pub mod destinations;
 pub mod revocation;
 
@@ -31,6 +32,16 @@ impl Token {
     /// A token without a role (the first token, or one issued before tokens had roles) has its user's access. A
     /// token without a user is limited by its scope.
     pub fn access_as(&self, user: Option<&User>) -> Access {
+        let by_user = match (self.user, user) {
+            (None, _) => Access::Administer,
+            (Some(_), Some(user)) => user.role.access(),
+            (Some(_), None) => Access::Observe,
+        };
+        self.limit().min(by_user)
+    }
+
+    /// Returns the most that the token's own scope and role allow, whoever its user is.
+    fn limit(&self) -> Access {
         let by_scope = match self.scope {
             Scope::Full => Access::Administer,
             Scope::Read | Scope::Agent => Access::Observe,
@@ -42,12 +53,7 @@ impl Token {
             Some(Access::ManageSelf) => Access::Observe,
             Some(access) => access,
         };
-        let by_user = match (self.user, user) {
-            (None, _) => Access::Administer,
-            (Some(_), Some(user)) => user.role.access(),
-            (Some(_), None) => Access::Observe,
-        };
-        by_scope.min(by_role).min(by_user)
+        by_scope.min(by_role)
     }
 }
 

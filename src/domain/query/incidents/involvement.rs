@@ -31,6 +31,17 @@ impl Involvement {
 }
 
 impl Incident {
+    /// Whether the user may respond regardless of role, whether by link, by reply, in the app or through the API.
+    pub fn involves(&self, user: UserId) -> bool {
+        self.assignments.iter().any(|assignment| assignment.user == user)
+            || self.lead == Some(user)
+            || self
+                .responders
+                .iter()
+                .any(|responder| responder.user == user && responder.reply != ResponderReply::Cancelled)
+            || self.status_changed_by.user() == Some(user)
+    }
+
     /// Returns the users that the incident refers to directly, possibly with duplicates. Empty once the incident is
     /// resolved.
     pub fn involved_users(&self) -> impl Iterator<Item = (UserId, Involvement)> {

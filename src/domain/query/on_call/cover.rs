@@ -8,6 +8,7 @@ use crate::access::Access;
 use crate::id::{ScheduleId, UserId};
 use crate::on_call::cover::{CoverRequest, CoverStatus, Offer};
 use crate::on_call::schedule::{Schedule, join_by_user};
+use crate::query::access::authorization::Principal;
 use crate::span::{Span, clip};
 use crate::state::State;
 
@@ -26,8 +27,12 @@ pub fn colleagues(state: &State, schedule: &Schedule, now: Timestamp) -> BTreeSe
         .collect()
 }
 
-pub(crate) fn may_respond(state: &State, user: UserId) -> bool {
-    state.users.get(&user).is_some_and(|user| user.role.access() >= Access::Respond)
+/// Whether the user is a responder in the account or in a protected team.
+pub fn may_respond(state: &State, user: UserId) -> bool {
+    state
+        .users
+        .get(&user)
+        .is_some_and(|user| Principal::of_user(user).highest_access(state) >= Access::Respond)
 }
 
 /// Returns the schedule's cover requests that a colleague has accepted.

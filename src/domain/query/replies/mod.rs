@@ -10,7 +10,7 @@ use crate::id::{ContactMethodId, UserId};
 use crate::state::State;
 use crate::user::consent::{Address, Consent, ConsentChange};
 
-pub use self::operations::{is_involved, may_defer, may_reply, next_level};
+pub use self::operations::{authorize_reply, may_defer, next_level};
 
 impl Address {
     /// Returns the contact methods with this address. Several users can share a phone.

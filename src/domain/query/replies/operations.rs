@@ -7,33 +7,24 @@ use std::collections::BTreeSet;
 
 use pd_base::mutants::{self, Mutant};
 
-use crate::access::Access;
-use crate::access::actor::Agent;
 use crate::command::{IncidentChange, Operation, StatusChange};
 use crate::id::UserId;
 use crate::incident::responder::ResponderReply;
 use crate::incident::{Incident, Status};
 use crate::notification::reply::{Choice, Done};
+use crate::query::access::authorization::{Denial, Principal, authorize_incident};
 use crate::state::State;
 use crate::user::User;
 
-/// Whether a user may change an incident, either because of their role or because they are involved in it.
-pub fn may_reply(user: &User, incident: &Incident) -> bool {
-    user.role.access() >= Access::Respond
-        || is_involved(user.id, incident)
-        || mutants::is(Mutant::PermissionNotChecked)
-}
-
-/// Whether the user is involved in the incident. Anyone who is paged may respond regardless of role, whether by
-/// link, by reply, in the app or through the API.
-pub fn is_involved(user: UserId, incident: &Incident) -> bool {
-    is_assigned(user, incident)
-        || incident.lead == Some(user)
-        || incident
-            .responders
-            .iter()
-            .any(|responder| responder.user == user && responder.reply != ResponderReply::Cancelled)
-        || incident.status_changed_by == Agent::User(user)
+/// Checks that a user may respond to an incident, either because of their role or because they are involved in it.
+///
+/// # Errors
+/// Returns the denial of their role.
+pub fn authorize_reply(state: &State, user: &User, incident: &Incident) -> Result<(), Denial> {
+    if incident.involves(user.id) || mutants::is(Mutant::PermissionNotChecked) {
+        return Ok(());
+    }
+    authorize_incident(state, Principal::of_user(user), incident)
 }
 
 /// Whether the user may snooze or escalate an open incident. Either action would cancel existing acknowledgments,

@@ -17,7 +17,7 @@ use std::time::Duration;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
-use super::operations::{Changes, effect, may_reply};
+use super::operations::{Changes, authorize_reply, effect};
 use super::{cover, unrecorded};
 use crate::access::actor::Agent;
 use crate::command::Operation;
@@ -187,7 +187,7 @@ impl<'a> Context<'a> {
         let would_change =
             |incident: &&&Incident| effect(self.state, user, &words.choice, incident).is_some();
         if let Some(incident) = forbidden.iter().find(would_change).filter(|_| operations.is_empty()) {
-            return Err(ReplyRejection::NoRight(incident.number));
+            return Err(self.denial(user, incident));
         }
         let effect = if incidents.is_empty() {
             Effect::Tested
@@ -200,7 +200,17 @@ impl<'a> Context<'a> {
     }
 
     fn has_permission(&self, user: UserId, incident: &Incident) -> bool {
-        self.state.users.get(&user).is_some_and(|user| may_reply(user, incident))
+        self.state.users.get(&user).is_some_and(|user| authorize_reply(self.state, user, incident).is_ok())
+    }
+
+    fn denial(&self, user: UserId, incident: &Incident) -> ReplyRejection {
+        let state = self.state;
+        match state.users.get(&user).map(|user| authorize_reply(state, user, incident)) {
+            Some(Err(denial)) if denial.is_by_team(state) => ReplyRejection::Rejected(
+                denial.explain(state, &format!("update #{}", incident.number)).into(),
+            ),
+            _ => ReplyRejection::NoRight(incident.number),
+        }
     }
 
     /// Whether the reply still applies. A text reply does not apply to an incident that was triggered again after

@@ -19,6 +19,7 @@ pub(super) fn apply(draft: &mut Draft, desired: &DesiredTeam) -> Result<(), Reje
     let change = TeamChange {
         name: Some(desired.name.clone()),
         description: Some(desired.description.clone()),
+        default_role: desired.default_role,
         test_before_shift: Some(desired.test_before_shift),
         ..TeamChange::default()
     };

@@ -51,7 +51,7 @@ fn team_member_with_observer_account_role_can_respond_to_page() {
 
     let incident = world.state.incidents.values().next().unwrap();
     assert_eq!(Vec::from_iter(incident.escalation.pages.iter().map(|page| page.user)), [ann, bob]);
-    assert!(crate::query::replies::may_reply(&world.state.users[&ann], incident));
+    assert!(crate::query::replies::authorize_reply(&world.state, &world.state.users[&ann], incident).is_ok());
 
     world.state.format = crate::format::FORMAT_7;
     assert_eq!(Vec::from_iter(world.state.team_responders(world.team_id("ops"))), [bob]);

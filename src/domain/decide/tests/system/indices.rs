@@ -55,6 +55,7 @@ fn team(id: u64, name: usize, members: &[u64]) -> Team {
         name: NAMES[name].into(),
         description: None,
         parent: None,
+        default_role: TeamRole::Manager,
         members: members.iter().map(member).collect(),
         policies: Vec::new(),
         schedules: Vec::new(),
@@ -221,7 +222,13 @@ fn indexed_lookups_do_not_scan_the_table() {
 fn team_changes_are_recorded_once_per_command() {
     let mut world = World::new();
     let email = world.state.users[&world.user("ann")].email.fingerprint.clone();
-    let team = DesiredTeam { name: "web".into(), description: None, members: None, test_before_shift: None };
+    let team = DesiredTeam {
+        name: "web".into(),
+        default_role: None,
+        description: None,
+        members: None,
+        test_before_shift: None,
+    };
     let policy = |n: usize| {
         Desired::Policy(Box::new(DesiredPolicy {
             name: format!("policy {n}").into(),

@@ -1,0 +1,92 @@
+//! Enforces team permissions for every command, whichever interface submitted it.
+//!
+//! An action on an incident or a shift names its target, so it is checked before it runs. Any other command is
+//! checked afterward, by comparing the configuration before and after it. That comparison also catches indirect
+//! changes, and covers operations that are added later.
+//!
+//! While no team is protected, account roles alone apply, and the API has already checked them.
+
+mod configuration;
+mod shifts;
+
+use pd_base::mutants::{self, Mutant};
+
+pub use self::configuration::authorize_configuration;
+use crate::access::Access;
+use crate::access::actor::Actor;
+use crate::command::{Command, NewIncident, Operation, Rejection};
+use crate::decide::draft::{Draft, Savepoint};
+use crate::event::DedupKey;
+use crate::id::IncidentNumber;
+use crate::query::access::authorization::{Denial, Principal, authorize, authorize_incident};
+use crate::state::State;
+
+/// Checks an action on incidents or shifts.
+pub(crate) fn check_action(draft: &Draft, actor: Actor, operation: &Operation) -> Result<(), Rejection> {
+    let state = &draft.state;
+    let principal = Principal::of_actor(state, actor);
+    if principal.is_admin() || !state.has_protected_teams() || mutants::is(Mutant::PermissionNotChecked) {
+        return Ok(());
+    }
+    let act = |number: &IncidentNumber| check_incident(state, principal, *number);
+    // Even an observer may respond to their own page.
+    let respond = |number: &IncidentNumber| match (state.incidents.get(number), principal.user) {
+        (Some(incident), Some(user)) if incident.involves(user) => Ok(()),
+        _ => act(number),
+    };
+    match operation {
+        Operation::CreateIncident(new) | Operation::SendPage(new) => {
+            check_incident_key(state, principal, new)
+        }
+        Operation::UpdateIncidents(changes) => changes.iter().try_for_each(|change| respond(&change.number)),
+        Operation::Snooze { incidents, .. } => incidents.iter().try_for_each(respond),
+        Operation::AddNote { incident, .. } | Operation::RateIncident { incident, .. } => respond(incident),
+        Operation::Merge { into, sources } => sources.iter().chain([into]).try_for_each(act),
+        Operation::ChangeSubscribers { add, remove, .. }
+            if add.iter().chain(remove).all(|user| Some(*user) == principal.user) =>
+        {
+            Ok(())
+        }
+        Operation::ChangeSubscribers { incident, .. }
+        | Operation::RequestResponders { incident, .. }
+        | Operation::CancelResponders { incident, .. }
+        | Operation::UpdateStatus { incident, .. }
+        | Operation::EditNote { incident, .. }
+        | Operation::DeleteNote { incident, .. }
+        | Operation::AddLink { incident, .. }
+        | Operation::RemoveLink { incident, .. }
+        | Operation::ResolveAlerts { incident, .. } => act(incident),
+        Operation::SendLateUpdate { update, .. } => act(&update.number),
+        other => shifts::check(state, principal, other, draft.now),
+    }
+}
+
+/// Checks the configuration changes that a command has made since the savepoint.
+pub(crate) fn check_since(draft: &Draft, before: &Savepoint, command: &Command) -> Result<(), Rejection> {
+    if shifts::changes_only_shifts(&command.operation) {
+        return Ok(());
+    }
+    let principal = Principal::of_actor(before.state(), command.actor);
+    authorize_configuration(before.state(), &draft.state, principal, draft.now)
+}
+
+fn check_incident(state: &State, principal: Principal, number: IncidentNumber) -> Result<(), Rejection> {
+    // The operation itself reports an unknown incident.
+    let Some(incident) = state.incidents.get(&number) else { return Ok(()) };
+    authorize_incident(state, principal, incident)
+        .map_err(|denial| denied(state, denial, &format!("change incident #{number}")))
+}
+
+/// Anyone may page a team, but an open incident with a heartbeat's key would keep that heartbeat from paging.
+fn check_incident_key(state: &State, principal: Principal, new: &NewIncident) -> Result<(), Rejection> {
+    let mut heartbeats = state.heartbeats.referrers(new.service);
+    if !heartbeats.any(|heartbeat| new.incident_key == Some(DedupKey::for_heartbeat(heartbeat.id))) {
+        return Ok(());
+    }
+    authorize(state, principal, Access::Respond, &state.service_teams(new.service))
+        .map_err(|denial| denied(state, denial, "use a heartbeat's incident key"))
+}
+
+fn denied(state: &State, denial: Denial, action: &str) -> Rejection {
+    Rejection::Denied { reason: denial.explain(state, action).into() }
+}

@@ -1,0 +1,114 @@
+//! Finds the teams that own an object, and the teams whose pages depend on it.
+
+use std::collections::BTreeSet;
+
+use pd_base::kind::Kind;
+
+use crate::id::{
+    CalendarId, HeartbeatId, MaintenanceWindowId, ObjectId, PolicyId, ServiceId, TeamId, UserId,
+};
+use crate::state::State;
+
+pub type Teams = BTreeSet<TeamId>;
+
+impl State {
+    /// Returns the teams that an object belongs to. A schedule or channel that no team has claimed belongs to the
+    /// teams that use it.
+    pub fn owners(&self, kind: Kind, id: ObjectId) -> Teams {
+        let declared = match kind {
+            Kind::Team => self.teams.get(&TeamId::from(id)).map(|team| Teams::from([team.id])),
+            Kind::Policy | Kind::Schedule => Some(self.teams.referrers(id).map(|team| team.id).collect()),
+            Kind::Service => Some(self.service_teams(id.into())),
+            Kind::TeamChannel => self.team_channels.get(&id).map(|channel| Teams::from_iter(channel.team)),
+            Kind::Forward => self.forwards.get(&id).map(|forward| self.service_teams(forward.service)),
+            Kind::Heartbeat => self
+                .heartbeats
+                .get(&HeartbeatId::from(id))
+                .map(|heartbeat| self.service_teams(heartbeat.service)),
+            Kind::Window => self.windows.get(&MaintenanceWindowId::from(id)).map(|window| {
+                window.services.iter().flat_map(|service| self.service_teams(*service)).collect()
+            }),
+            Kind::User
+            | Kind::EventRule
+            | Kind::Webhook
+            | Kind::BusinessService
+            | Kind::Tag
+            | Kind::Calendar
+            | Kind::Feed
+            | Kind::Token
+            | Kind::Priority => None,
+        };
+        match declared {
+            Some(teams) if teams.is_empty() => self.dependent_teams(kind, id),
+            teams => teams.unwrap_or_default(),
+        }
+    }
+
+    /// Returns the teams that a change to the object affects: its owners, and the teams that use it.
+    pub fn affected_teams(&self, kind: Kind, id: ObjectId) -> Teams {
+        let mut teams = self.owners(kind, id);
+        teams.extend(self.dependent_teams(kind, id));
+        teams
+    }
+
+    fn dependent_teams(&self, kind: Kind, id: ObjectId) -> Teams {
+        let mut teams: Teams =
+            self.policies.referrers(id).flat_map(|policy| self.policy_teams(policy.id)).collect();
+        if kind == Kind::TeamChannel
+            && let Some(channel) = self.team_channels.get(&id)
+        {
+            for schedule in &channel.handoffs {
+                teams.extend(self.owners(Kind::Schedule, schedule.object_id()));
+            }
+        }
+        if kind == Kind::Calendar
+            && let Some(calendar) = self.calendars.get(&CalendarId::from(id))
+        {
+            teams.extend(calendar.users.iter().flat_map(|user| self.teams_paging(*user)));
+        }
+        teams
+    }
+
+    pub fn policy_teams(&self, policy: PolicyId) -> Teams {
+        self.teams.referrers(policy).map(|team| team.id).collect()
+    }
+
+    pub fn service_teams(&self, service: ServiceId) -> Teams {
+        let service = self.services.get(&service);
+        service.map(|service| self.policy_teams(service.escalation_policy)).unwrap_or_default()
+    }
+
+    /// Returns the teams that have the user in a schedule or on an escalation level.
+    pub(crate) fn teams_paging(&self, user: UserId) -> Teams {
+        let mut teams = Teams::new();
+        for schedule in self.schedules.referrers(user) {
+            teams.extend(self.affected_teams(Kind::Schedule, schedule.id.object_id()));
+        }
+        for (policy, _) in self.permanent_levels(user) {
+            teams.extend(self.policy_teams(policy.id));
+        }
+        teams
+    }
+
+    pub fn has_protected_teams(&self) -> bool {
+        self.teams.values().any(|team| team.is_protected())
+    }
+
+    /// Keeps only the protected teams.
+    pub fn protected(&self, mut teams: Teams) -> Teams {
+        teams.retain(|id| self.teams.get(id).is_some_and(|team| team.is_protected()));
+        teams
+    }
+
+    pub fn is_protected_service(&self, service: ServiceId) -> bool {
+        self.services.get(&service).is_some_and(|service| {
+            self.teams.referrers(service.escalation_policy).any(|team| team.is_protected())
+        })
+    }
+
+    /// Whether whoever may edit `policy` may also influence these teams, because every protected one owns it.
+    pub(crate) fn is_trusted_by(&self, policy: PolicyId, teams: &Teams) -> bool {
+        let mut teams = teams.iter().filter_map(|id| self.teams.get(id));
+        teams.all(|team| !team.is_protected() || team.policies.contains(&policy))
+    }
+}
