@@ -6,6 +6,7 @@ use pd_base::ids::Ids;
 use pd_base::integration::IntegrationKind;
 use pd_base::integration::settings::Settings;
 use pd_base::kind::EVENTS_V2;
+use pd_base::kind::Kind;
 use pd_domain::command::desired::DesiredIntegration;
 use pd_domain::id::ObjectId;
 use pd_domain::query::privacy::placeholder_id;
@@ -68,6 +69,13 @@ impl Reader<'_> {
         path: &str,
         integration: &file::Integration,
     ) -> Option<DesiredIntegration> {
+        // Otherwise, copying a heartbeat's hidden key to one's own integration would reveal it.
+        if let Some(id) = integration.key.as_deref().and_then(placeholder_id)
+            && self.cx.state.object(Kind::Heartbeat, id).is_some()
+        {
+            self.report(&format!("{path}.key"), "this is a heartbeat's key; omit it to generate a new one");
+            return None;
+        }
         let (routing_key, is_key_generated) =
             self.key(path, integration.key.as_ref().map(|key| key.replace('-', "")).as_deref())?;
         let cx = self.cx;

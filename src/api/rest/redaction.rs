@@ -9,7 +9,8 @@ use bytes::Bytes;
 use http::header;
 use http_body_util::BodyExt as _;
 use pd_domain::access::token::Token;
-use pd_domain::query::privacy::{Relation, hide_keys, is_visible};
+use pd_domain::query::access::authorization::Principal;
+use pd_domain::query::privacy::{Relation, hide_keys, hide_keys_from, is_visible};
 use pd_domain::user::channel::PrivateData;
 
 use super::context::Api;
@@ -17,7 +18,7 @@ use super::error::Error;
 
 /// Redacts any keys in the response that this token is not allowed to see.
 pub async fn redact_response(api: &Arc<Api>, token: &Arc<Token>, response: Response) -> Response {
-    if may_see_keys(api, token) {
+    if may_see_all_keys(api, token) {
         return response;
     }
     let (mut head, body) = response.into_parts();
@@ -27,7 +28,9 @@ pub async fn redact_response(api: &Arc<Api>, token: &Arc<Token>, response: Respo
         let api = Arc::clone(api);
         let token = Arc::clone(token);
         let body = body.map_frame(move |part| {
-            part.map_data(|text| if may_see_keys(&api, &token) { text } else { redact(&api, text) })
+            part.map_data(
+                |text| if may_see_all_keys(&api, &token) { text } else { redact_for(&api, &token, text) },
+            )
         });
         return Response::from_parts(head, Body::new(body));
     }
@@ -35,15 +38,23 @@ pub async fn redact_response(api: &Arc<Api>, token: &Arc<Token>, response: Respo
         return Error::internal("failed to read the response body").into_response();
     };
     let text = text.to_bytes();
-    let redacted = redact(api, text.clone());
+    let redacted = redact_for(api, token, text.clone());
     if redacted != text {
         head.headers.remove(header::CONTENT_LENGTH);
     }
     Response::from_parts(head, redacted.into())
 }
 
-fn may_see_keys(api: &Api, token: &Token) -> bool {
-    is_visible(PrivateData::Key, token.access(&api.deps.incidents.borrow()), Relation::Other)
+fn may_see_all_keys(api: &Api, token: &Token) -> bool {
+    let state = Arc::clone(&api.deps.incidents.borrow());
+    let principal = Principal::of_token(&state, token);
+    is_visible(PrivateData::Key, principal.account, Relation::Other)
+        && (principal.is_admin() || !state.has_protected_teams())
+}
+
+fn redact_for(api: &Api, token: &Token, text: Bytes) -> Bytes {
+    let state = Arc::clone(&api.deps.incidents.borrow());
+    hide_keys_from(&state, Principal::of_token(&state, token), &text).map_or(text, Bytes::from)
 }
 
 pub fn redact(api: &Api, text: Bytes) -> Bytes {

@@ -24,12 +24,15 @@ pub(super) type Applied = Result<AlertPosition, Arc<str>>;
 /// If the event asks to join an existing incident, returns the service's newest incident that its alert can join.
 pub(super) fn incident_to_join(draft: &Draft, service: ServiceId, event: &Event) -> Option<IncidentNumber> {
     event.options.as_ref().filter(|options| options.joins_open)?;
+    // Anyone can open an incident and assign it to themselves. It must not absorb a protected team's alerts.
+    let may_join_manual = !draft.state.is_protected_service(service);
     let mut open = draft
         .state
         .incidents
         .values()
         .rev()
-        .filter(|incident| incident.service == service && incident.is_open());
+        .filter(|incident| incident.service == service && incident.is_open())
+        .filter(|incident| may_join_manual || !incident.alerts.is_empty());
     open.find(|incident| incident.hold.is_none() && incident.alerts.len() < group::ALERTS_MAX)
         .map(|incident| incident.number)
 }

@@ -9,7 +9,7 @@ use pd_base::time::Timestamp;
 
 use crate::decide::draft::{Draft, Savepoint};
 use crate::fact::Fact;
-use crate::id::{PolicyId, ScheduleId, UserId};
+use crate::id::{PolicyId, ScheduleId, TeamId, UserId};
 use crate::object::Object as _;
 use crate::on_call::history::{HISTORY_KEPT_FOR, NewVersions};
 use crate::span::Span;
@@ -71,6 +71,15 @@ impl Changed {
                 changed.schedules.extend(targets.map(ScheduleId::from));
             } else if kind == Kind::Team {
                 changed.policies.extend(old.policies.referrers(id).map(|policy| policy.id));
+                // Protection determines which peers a schedule has.
+                let versions = [old, new].map(|state| state.teams.get(&TeamId::from(id)));
+                for team in versions.into_iter().flatten().filter(|team| team.is_protected()) {
+                    let policies = team.policies.iter().filter_map(|policy| old.policies.get(policy));
+                    changed
+                        .schedules
+                        .extend(policies.flat_map(|policy| policy.references()).map(ScheduleId::from));
+                    changed.schedules.extend(&team.schedules);
+                }
             } else if kind == Kind::User {
                 changed.users.insert(id.into());
                 // A user's role determines whether they are paged as a member of their teams.

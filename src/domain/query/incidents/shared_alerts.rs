@@ -21,10 +21,14 @@ impl State {
 
     /// Whether the key of integration `by` can access other integrations' alerts that use this policy.
     fn is_in_scope(&self, by: IntegrationId, policy: PolicyId) -> bool {
-        self.scope_of(by).is_some_and(|(service, scope)| match scope {
-            KeyScope::All => true,
-            KeyScope::Team => self.have_same_team(service.escalation_policy, policy),
-            KeyScope::Own => false,
+        self.scope_of(by).is_some_and(|(service, scope)| {
+            let is_included = match scope {
+                KeyScope::All => true,
+                KeyScope::Team => self.have_same_team(service.escalation_policy, policy),
+                KeyScope::Own => false,
+            };
+            // Any manager can create a key, so no scope extends into a protected team from outside.
+            is_included && self.is_trusted_by(service.escalation_policy, &self.policy_teams(policy))
         })
     }
 

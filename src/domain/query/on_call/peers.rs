@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 
 use crate::id::{PolicyId, ScheduleId};
@@ -39,7 +40,13 @@ impl State {
         if !self.has_format_7() {
             return Vec::new();
         }
-        let peers = self.schedules_on_other_levels(id).into_iter().map(|(_, other)| other);
+        let mut others = self.schedules_on_other_levels(id);
+        if !others.is_empty() {
+            // Anyone can put a schedule in a policy. That must not change who stands in for a protected team.
+            let teams = self.affected_teams(Kind::Schedule, id.object_id());
+            others.retain(|(policy, _)| self.is_trusted_by(*policy, &teams));
+        }
+        let peers = others.into_iter().map(|(_, other)| other);
         BTreeSet::from_iter(peers).into_iter().take(PEERS_MAX).collect()
     }
 

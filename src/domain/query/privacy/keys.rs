@@ -4,10 +4,13 @@ use std::borrow::Cow;
 use std::ops::Range;
 
 use pd_base::integration::key_from_grafana_oncall;
+use pd_base::kind::Kind;
 
 use super::placeholder;
+use crate::access::Access;
 use crate::event::routing_key::RoutingKey;
 use crate::id::ObjectId;
+use crate::query::access::authorization::{Principal, authorize};
 use crate::state::State;
 
 const KEY_LEN: usize = 32;
@@ -32,12 +35,31 @@ type Matches = Vec<(Range<usize>, ObjectId)>;
 /// whole text is searched, because monitoring tools also include keys and addresses in event details. Returns
 /// `None` if there is nothing to hide.
 pub fn hide_keys(state: &State, text: &[u8]) -> Option<Vec<u8>> {
+    hide_keys_except(state, text, &|_| false)
+}
+
+/// Like [`hide_keys`], but shows the keys of the services that the principal may configure. Whoever has a key can
+/// resolve its alerts or ping its heartbeat.
+pub fn hide_keys_from(state: &State, principal: Principal, text: &[u8]) -> Option<Vec<u8>> {
+    hide_keys_except(state, text, &|owner| {
+        let by_integration =
+            state.integration(owner.into()).map(|(service, _)| state.service_teams(service.id));
+        let teams = by_integration.unwrap_or_else(|| state.owners(Kind::Heartbeat, owner));
+        authorize(state, principal, Access::Configure, &teams).is_ok()
+    })
+}
+
+fn hide_keys_except(state: &State, text: &[u8], is_shown: &dyn Fn(ObjectId) -> bool) -> Option<Vec<u8>> {
+    let hide = |text: &[u8], mut found: Matches| {
+        found.retain(|(_, owner)| !is_shown(*owner));
+        with_placeholders(text, found)
+    };
     // Hide addresses first, because an address may contain a key.
-    let without_addresses = with_placeholders(text, find_addresses(state, text));
+    let without_addresses = hide(text, find_addresses(state, text));
     let text = without_addresses.as_deref().unwrap_or(text);
-    let without_whole_keys = with_placeholders(text, find_keys(state, text));
+    let without_whole_keys = hide(text, find_keys(state, text));
     let text = without_whole_keys.as_deref().unwrap_or(text);
-    with_placeholders(text, find_truncated_keys(state, text)).or(without_whole_keys).or(without_addresses)
+    hide(text, find_truncated_keys(state, text)).or(without_whole_keys).or(without_addresses)
 }
 
 /// Like [`hide_keys`], but for a string.

@@ -21,7 +21,7 @@ use crate::state::State;
 use crate::user::channel::PrivateData;
 use crate::user::{ContactMethod, User};
 
-pub use self::keys::{hide_keys, without_keys};
+pub use self::keys::{hide_keys, hide_keys_from, without_keys};
 
 /// The viewer's relationship to the owner of the data.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
