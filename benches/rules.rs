@@ -48,6 +48,7 @@ fn micros(time: Duration) -> f64 {
 fn rules(count: usize) -> Vec<Rule> {
     let rule = |n: usize| Rule {
         shadow: false,
+        include_protected_teams: false,
         name: format!("rule {n}").into(),
         condition: Some(Condition::new(&format!(
             "severity == 'info' and source is startingwith('host-{n}-')"

@@ -156,8 +156,11 @@ pub(crate) fn edit_command<T: Object>(object: &T) -> String {
 
 pub(crate) fn state(view: &View<'_>, service: &Service) -> (&'static str, String, String) {
     let open = view.state.open_counts.get(&service.id).copied().unwrap_or_default();
-    let in_maintenance =
-        view.state.windows.values().any(|window| window.is_running(view.now) && window.covers(service.id));
+    let in_maintenance = view
+        .state
+        .windows
+        .values()
+        .any(|window| window.is_running(view.now) && view.state.window_covers(window, service.id));
     let (class, label) = match (open.triggered, open.acknowledged) {
         (count @ 1.., _) => ("triggered", format!("● {count} triggered")),
         (_, count @ 1..) => ("acknowledged", format!("◐ {count} acknowledged")),

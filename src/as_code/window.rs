@@ -39,6 +39,7 @@ impl ConfigObject for MaintenanceWindow {
         file::Window {
             description: self.description.to_string(),
             services: self.services.iter().map(|id| cx.name::<Service>(*id)).collect(),
+            include_protected_teams: self.include_protected_teams,
             when: self.condition.as_ref().map(|condition| condition.source().to_string()),
             start: once.then(|| self.start.to_iso()),
             end: once.then(|| self.end.to_iso()),
@@ -101,6 +102,7 @@ impl ConfigObject for MaintenanceWindow {
                 start,
                 end,
                 weekly: Some(weekly),
+                include_protected_teams: Some(window.include_protected_teams),
                 ..WindowChange::default()
             },
         };

@@ -88,6 +88,7 @@ fn show_rule(view: &View<'_>, scope: RuleScope, rule: &Rule) -> EventRule {
         disabled: rule.disabled,
         stop: rule.stop,
         shadow: rule.shadow,
+        include_protected_teams: rule.include_protected_teams,
         actions: show_actions(&rule.actions),
         counts: Some(counts.unwrap_or_default()),
     }
@@ -118,6 +119,7 @@ pub(crate) fn rule_of(cx: &RequestContext, index: usize, rule: EventRule) -> Res
         disabled: rule.disabled,
         stop: rule.stop,
         shadow: rule.shadow,
+        include_protected_teams: rule.include_protected_teams,
         actions: actions(cx, &path, rule.actions)?,
     })
 }

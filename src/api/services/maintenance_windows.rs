@@ -55,6 +55,7 @@ impl Resource for MaintenanceWindow {
             status: status.to_owned(),
             condition: self.condition.as_ref().map(|condition| condition.source().to_string()),
             recurrence: self.weekly.as_ref().map(recurrence),
+            include_protected_teams: self.include_protected_teams,
         })
     }
 }
@@ -66,6 +67,7 @@ impl Editable for MaintenanceWindow {
         const PATH: &str = "maintenance_window";
         let change = Box::new(WindowChange {
             description: body.description.map(Into::into),
+            include_protected_teams: body.include_protected_teams,
             services: body
                 .services
                 .map(|services| ids_of(&format!("{PATH}.services"), services.iter()))
@@ -113,7 +115,9 @@ async fn list(cx: RequestContext) -> ApiResult<Paged<wire::MaintenanceWindow>> {
         .filter(|window| {
             matches_teams(window) && matches_filter(window, now) && contains(&window.description, query)
         })
-        .filter(|window| services.is_empty() || services.iter().any(|service| window.covers(*service)))
+        .filter(|window| {
+            services.is_empty() || services.iter().any(|service| cx.state.window_covers(window, *service))
+        })
         .collect();
     windows.sort_by_key(|window| (window.start, window.id));
     let (windows, page) = cx.query.page()?.take_page(windows);

@@ -197,6 +197,7 @@ fn step_to_wire(view: &View<'_>, step: &RuleStep) -> wire::RouteStep {
         RuleResult::Failed(reason) => {
             ("failed", format!("skipped because it could not be evaluated: {reason}"))
         }
+        RuleResult::TeamProtected => ("passed_over", "it does not apply to protected teams".to_owned()),
         RuleResult::Skipped => ("passed_over", "an earlier rule stopped evaluation".to_owned()),
     };
     wire::RouteStep {

@@ -74,7 +74,10 @@ async fn trial(cx: RequestContext, One(rule): One<EventRule>) -> ApiResult<One<R
                 RuleResult::Applied(effects) if effects.is_empty() => (&mut matched, "matched".to_owned()),
                 RuleResult::Applied(effects) => (&mut matched, rule_text::effects(&cx.view()?, &effects)),
                 RuleResult::Failed(reason) => (&mut failed, format!("failed: {reason}")),
-                RuleResult::NotMatched | RuleResult::Disabled | RuleResult::Skipped => continue,
+                RuleResult::NotMatched
+                | RuleResult::Disabled
+                | RuleResult::Skipped
+                | RuleResult::TeamProtected => continue,
             };
             *count += 1;
             if rows.len() < ROWS_MAX {

@@ -71,7 +71,9 @@ impl View<'_> {
     fn is_in_maintenance(&self, service: &Service) -> bool {
         let open = self.state.window_ends.iter().rev().take_while(|(end, _)| *end > self.now);
         open.filter_map(|(_, id)| self.state.windows.get(id)).any(|window| {
-            window.is_running(self.now) && window.condition.is_none() && window.covers(service.id)
+            window.is_running(self.now)
+                && window.condition.is_none()
+                && self.state.window_covers(window, service.id)
         })
     }
 

@@ -68,6 +68,9 @@ struct Create {
     /// Only apply to alerts that match this condition; see `pd rule --help`
     #[arg(long = "if", id = "condition", value_name = "CONDITION")]
     condition: Option<String>,
+    /// Also apply a window without --service to protected teams (admins only)
+    #[arg(long, conflicts_with = "service")]
+    include_protected_teams: bool,
     /// Start time: `tonight`, `monday 9:00`, ISO 8601, or an offset from now such as 3h [default: now]
     #[arg(long, value_name = "TIME", conflicts_with = "weekly")]
     start: Option<String>,
@@ -290,6 +293,7 @@ async fn create_window(session: &mut Session, args: Create) -> anyhow::Result<Ex
             services.iter().map(|service| ReferenceInput::new(Kind::Service, &service.id)).collect(),
         ),
         condition: args.condition.map(Some),
+        include_protected_teams: args.include_protected_teams.then_some(true),
         ..WindowUpdate::default()
     };
     let when;

@@ -147,6 +147,9 @@ struct RuleArgs {
     /// Add a note to the incident
     #[arg(long, value_name = "TEMPLATE")]
     note: Option<String>,
+    /// Also apply a global rule to protected teams (admins only)
+    #[arg(long, conflicts_with = "service")]
+    include_protected_teams: bool,
 }
 
 const TRY_EXAMPLES: &str = "\
@@ -456,6 +459,7 @@ async fn build_rule(client: &Client, name: &str, args: RuleArgs) -> anyhow::Resu
         name: name.to_owned(),
         condition: args.condition,
         stop: args.stop,
+        include_protected_teams: args.include_protected_teams,
         actions,
         ..EventRule::default()
     })

@@ -16,7 +16,6 @@ use pd_base::time::Timestamp;
 
 use super::conflicts::{Conflict, conflicts};
 use super::level::{self, RenderedSchedules, UnreachableCause};
-use crate::event::rule::RuleScope;
 use crate::id::{LayerId, PolicyId, ScheduleId, ServiceId, UserId};
 use crate::on_call::policy::{EscalationPolicy, EscalationRule, Target};
 use crate::query::reachability::{Reachability, reachability};
@@ -255,7 +254,7 @@ fn reported_gaps(
 
 /// Finds services that no event can reach.
 fn services_without_source(state: &State) -> Vec<Finding> {
-    let rules = state.rules.get(&RuleScope::Global).map(|rules| rules.as_slice()).unwrap_or_default();
+    let rules = state.global_rules();
     let mut with_source: BTreeSet<ServiceId> =
         rules.iter().filter(|rule| !rule.disabled).filter_map(|rule| rule.actions.route).collect();
     with_source.extend(state.heartbeats.values().map(|heartbeat| heartbeat.service));

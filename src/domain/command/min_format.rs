@@ -43,6 +43,12 @@ impl Operation {
             Self::UpdateIntegration { setup, .. } if has_key_scope(setup) => FORMAT_8,
             Self::PublishArchivedEvent(_) | Self::ReserveNumbers { .. } => FORMAT_8,
             Self::SetDefaultUserRole { .. } | Self::SyncTeams { .. } => FORMAT_8,
+            Self::SetRules { rules, .. } if rules.iter().any(|rule| rule.include_protected_teams) => FORMAT_8,
+            Self::CreateWindow(change) | Self::UpdateWindow { change, .. }
+                if change.include_protected_teams == Some(true) =>
+            {
+                FORMAT_8
+            }
             Self::RecordActivity(activity) if activity.needs_format_7() => FORMAT_7,
             Self::RevokeDevices { .. } | Self::UnlinkIdentity { .. } => FORMAT_7,
             Self::AddDependencies(_) | Self::RemoveDependencies(_) | Self::ChangeTags(_) => FORMAT_7,
@@ -184,6 +190,10 @@ impl Desired {
             }
             Self::Team(team) if protects(team.default_role) => FORMAT_8,
             Self::Object(desired) if format_of_fields(&desired.object) == FORMAT_8 => FORMAT_8,
+            Self::Rules(rules) if rules.iter().any(|desired| desired.rule.include_protected_teams) => {
+                FORMAT_8
+            }
+            Self::Window(window) if window.change.include_protected_teams == Some(true) => FORMAT_8,
             Self::TeamParent { .. } | Self::Dependencies { .. } | Self::Shifts { .. } => FORMAT_7,
             Self::Service(service) if changes_orchestration(&service.change) => FORMAT_7,
             Self::Service(service)

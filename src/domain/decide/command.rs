@@ -57,6 +57,7 @@ pub(super) fn decide(draft: &mut Draft, command: &Command) {
             history::keep_past(draft, &checkpoint);
             replay::keep_replaced_rules(draft, &checkpoint);
             handover::recheck(draft, &checkpoint);
+            maintenance::release_protected(draft, checkpoint.state());
             moved_shifts::notify(draft, checkpoint.state(), command);
             audit::record(draft, &checkpoint, command);
             CommandResult::Done(output)

@@ -85,7 +85,15 @@ impl OrchestrationRule {
 /// Builds an event rule, prefixing its name so that the timeline shows that it comes from the orchestration.
 fn event_rule(name: &str, actions: Actions) -> Rule {
     let name = ellipsis(&format!("orchestration: {name}"), NAME_CHARS_MAX);
-    Rule { name, condition: None, disabled: false, stop: false, actions, shadow: false }
+    Rule {
+        name,
+        condition: None,
+        disabled: false,
+        stop: false,
+        actions,
+        shadow: false,
+        include_protected_teams: false,
+    }
 }
 
 impl Orchestration {

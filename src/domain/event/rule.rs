@@ -49,6 +49,9 @@ pub struct Rule {
     /// Whether to only record what the rule would do, without applying its actions.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shadow: bool,
+    /// Whether a global rule also applies to protected teams. Only admins can set this. Added in format 8.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub include_protected_teams: bool,
 }
 
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]

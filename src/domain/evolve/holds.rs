@@ -110,13 +110,15 @@ pub(super) fn update_window_holds(
         old.is_none_or(|old| (&old.services, &old.condition) == (&window.services, &window.condition))
     };
     let ongoing = window.filter(|window| window.is_running(at)).filter(has_same_scope);
-    let until = ongoing.map_or(at, |window| window.end);
-    let needs_update = |number: &&IncidentNumber| {
-        let hold = state.incidents.get(*number).and_then(|incident| incident.hold.as_ref());
-        hold.is_some_and(|hold| hold.reason == HoldReason::Maintenance(id) && hold.until != Some(until))
+    let new_end = |number: &IncidentNumber| {
+        let incident = state.incidents.get(number)?;
+        let hold = incident.hold.as_ref().filter(|hold| hold.reason == HoldReason::Maintenance(id))?;
+        let covering = ongoing.filter(|window| !state.is_exempt_from_window(window, incident.service));
+        let until = covering.map_or(at, |window| window.end);
+        (hold.until != Some(until)).then_some((*number, until))
     };
-    let held: Vec<IncidentNumber> = state.held.iter().filter(needs_update).copied().collect();
-    for number in held {
+    let held: Vec<_> = state.held.iter().filter_map(new_end).collect();
+    for (number, until) in held {
         change(state, number, at, |incident| {
             if let Some(hold) = &mut incident.hold {
                 hold.until = Some(until);

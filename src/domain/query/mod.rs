@@ -4,6 +4,7 @@
 pub mod access;
 mod dependencies;
 pub(crate) mod forwarding;
+pub(crate) mod global_scope;
 pub mod incidents;
 pub mod offboarding;
 pub mod on_call;

@@ -24,8 +24,11 @@ pub(crate) const WEEKLY_DURATION_MAX: Duration = Duration::from_secs(24 * 60 * 6
 pub struct MaintenanceWindow {
     pub id: MaintenanceWindowId,
     pub description: Arc<str>,
-    /// The affected services. If empty, the window applies to all services, limited only by `condition`.
+    /// The affected services. If empty, the window is global, and is limited only by `condition`.
     pub services: Vec<ServiceId>,
+    /// Whether a global window also applies to protected teams. Only admins can set this. Added in format 8.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub include_protected_teams: bool,
     /// Limits the window to matching alerts. If `None`, it applies to all alerts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub condition: Option<Condition>,
@@ -57,11 +60,6 @@ impl MaintenanceWindow {
     /// Whether the window has ended and does not repeat.
     pub fn is_past(&self, at: Timestamp) -> bool {
         self.end <= at && self.weekly.is_none()
-    }
-
-    /// Whether the window applies to this service, ignoring the condition.
-    pub fn covers(&self, service: ServiceId) -> bool {
-        self.services.is_empty() || self.services.contains(&service)
     }
 }
 
@@ -117,6 +115,8 @@ impl Weekly {
 pub struct WindowChange {
     pub description: Option<Arc<str>>,
     pub services: Option<Vec<ServiceId>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub include_protected_teams: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub condition: Option<Option<Condition>>,
     /// When the window starts. For a new window, the default is the current time.

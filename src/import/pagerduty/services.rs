@@ -328,5 +328,5 @@ pub(super) fn window(out: &mut Builder, window: &Field, catalog: &Catalog) -> Op
         );
         return None;
     }
-    Some(Window { start, end, description, services, when, weekly })
+    Some(Window { start, end, description, services, when, weekly, ..Window::default() })
 }

@@ -216,6 +216,9 @@ pub struct Rule {
     /// Run the rule in shadow mode, which records what it would do without applying its actions.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shadow: bool,
+    /// Also apply this global rule to protected teams. Only admins can change such a rule.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub include_protected_teams: bool,
 }
 
 /// A maintenance window, identified by its description. Incidents that open during it page only if they are still
@@ -228,6 +231,9 @@ pub struct Window {
     /// The names of the services that the window covers. Required unless `when` is set. Default: all services.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub services: Vec<String>,
+    /// Also apply a window without services to protected teams. Only admins can change such a window.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub include_protected_teams: bool,
     /// An event rule condition that limits the window to matching alerts. Default: every alert.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub when: Option<String>,

@@ -33,6 +33,9 @@ pub struct EventRule {
     /// Run the rule in shadow mode, which records what it would do without applying its actions.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shadow: bool,
+    /// Also apply this global rule to protected teams. Only admins can change such a rule.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub include_protected_teams: bool,
 }
 
 named! { Kind::EventRule: EventRule; }

@@ -28,6 +28,9 @@ pub struct MaintenanceWindow {
     /// Omitted if the window does not recur.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recurrence: Option<Recurrence>,
+    /// Whether a window without services also applies to protected teams.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub include_protected_teams: bool,
 }
 
 named! { Kind::Window: MaintenanceWindow, WindowUpdate; }
@@ -73,4 +76,7 @@ pub struct WindowUpdate {
     pub condition: Option<Option<String>>,
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub recurrence: Option<Option<Recurrence>>,
+    /// Also apply a window without services to protected teams. Only admins can change such a window.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub include_protected_teams: Option<bool>,
 }

@@ -44,6 +44,9 @@ fn actions(rule: &EventRule) -> String {
     if rule.stop {
         parts.push("stop".to_owned());
     }
+    if rule.include_protected_teams {
+        parts.push("including protected teams".to_owned());
+    }
     if rule.shadow {
         parts.push(format!("shadow mode (matched: {shadowed})"));
     }

@@ -61,6 +61,7 @@ async fn from_export(client: &Client, rule: Rule) -> anyhow::Result<EventRule> {
         note,
         set,
         shadow,
+        include_protected_teams,
     } = rule;
     let pause = match pause {
         None => None,
@@ -70,8 +71,19 @@ async fn from_export(client: &Client, rule: Rule) -> anyhow::Result<EventRule> {
         }
     };
     let set = set.into_iter().collect();
-    let args =
-        RuleArgs { condition: when, stop, drop, suppress, pause, route, severity, priority, set, note };
+    let args = RuleArgs {
+        condition: when,
+        stop,
+        drop,
+        suppress,
+        pause,
+        route,
+        severity,
+        priority,
+        set,
+        note,
+        include_protected_teams,
+    };
     Ok(EventRule { disabled, shadow, ..build_rule(client, &name, args).await? })
 }
 

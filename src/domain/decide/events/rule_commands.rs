@@ -41,6 +41,9 @@ fn check_rule(draft: &Draft, scope: RuleScope, rule: &Rule, path: &str, errors: 
     if let Some(invalid) = rule.condition.as_ref().and_then(|condition| condition.error()) {
         errors.add(format!("{rule_label}.condition: {invalid}"));
     }
+    errors.unless(scope == RuleScope::Global || !rule.include_protected_teams, || {
+        format!("{rule_label}.include_protected_teams: only global rules have this setting; remove it")
+    });
     let actions = &rule.actions;
     for (field, template) in &actions.set {
         if let Some(invalid) = template.error() {

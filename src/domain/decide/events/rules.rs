@@ -68,6 +68,8 @@ pub enum RuleResult {
     Failed(Arc<str>),
     /// An earlier rule stopped evaluation of the list.
     Skipped,
+    /// The rule is global, and does not apply to the service's protected team.
+    TeamProtected,
 }
 
 impl RulesResult {
@@ -179,7 +181,10 @@ fn evaluate_orchestration(
                 Match::Yes
             }
             RuleResult::Failed(_) => Match::Unknown,
-            RuleResult::NotMatched | RuleResult::Disabled | RuleResult::Skipped => Match::No,
+            RuleResult::NotMatched
+            | RuleResult::Disabled
+            | RuleResult::Skipped
+            | RuleResult::TeamProtected => Match::No,
         };
         if let Some(trace) = trace {
             trace.push(RuleStep { rule: name(), outcome });
@@ -196,10 +201,13 @@ fn evaluate_list(
     event: &Event,
     trace: &mut Option<&mut Vec<RuleStep>>,
 ) {
+    let is_protected = scope == RuleScope::Global && draft.state.is_protected_service(evaluated.service.id);
     let mut stopped = false;
     for rule in rules {
         let outcome = if stopped {
             RuleResult::Skipped
+        } else if is_protected && !draft.state.rule_applies_to(rule, evaluated.service.id) {
+            RuleResult::TeamProtected
         } else if rule.shadow {
             let mut scratch = RulesResult {
                 fields: evaluated.fields.clone(),
@@ -238,7 +246,10 @@ fn evaluate_list(
                 };
                 draft.count_rule(name(), failure);
             }
-            RuleResult::NotMatched | RuleResult::Disabled | RuleResult::Skipped => {}
+            RuleResult::NotMatched
+            | RuleResult::Disabled
+            | RuleResult::Skipped
+            | RuleResult::TeamProtected => {}
         }
         match trace {
             Some(trace) => trace.push(RuleStep { rule: name(), outcome }),
@@ -259,6 +270,9 @@ pub fn try_rule(
     body: &str,
 ) -> RuleResult {
     let original_service = state.integration(alert.integration).map_or(service, |(service, _)| service);
+    if scope == RuleScope::Global && !state.rule_applies_to(rule, original_service.id) {
+        return RuleResult::TeamProtected;
+    }
     let mut fields = event_fields(original_service, alert.integration, &alert.dedup_key, body.as_bytes());
     if scope != RuleScope::Global {
         fields.set("service", &service.name);

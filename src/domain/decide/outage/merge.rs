@@ -288,7 +288,7 @@ fn release_if_window_changed(draft: &mut Draft, number: IncidentNumber) {
         .state
         .windows
         .get(&id)
-        .is_some_and(|window| window.end == until && window.covers(incident.service));
+        .is_some_and(|window| window.end == until && draft.state.window_covers(window, incident.service));
     // Timers have been frozen here, so a recurring window may not have moved to its current occurrence yet.
     let mut due_timers = draft.state.window_timers.iter().take_while(|(at, _)| *at <= draft.now);
     if until > draft.now && !is_unchanged && !due_timers.any(|(_, window)| *window == id) {

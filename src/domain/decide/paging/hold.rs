@@ -61,7 +61,7 @@ pub(crate) fn maintenance_hold(
     };
     let open = state.window_ends.range((now, crate::id::MaintenanceWindowId::from(FIRST))..);
     let mut windows: Vec<_> = open.filter_map(|(_, id)| state.windows.get(id)).collect();
-    windows.retain(|window| window.is_running(now) && window.covers(service.id));
+    windows.retain(|window| window.is_running(now) && state.window_covers(window, service.id));
     let window = windows.into_iter().rev().find(|window| covers(window))?;
     Some(Hold { reason: HoldReason::Maintenance(window.id), until: Some(window.end) })
 }

@@ -1,5 +1,7 @@
 //! Commands for maintenance windows, including recurring ones.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
@@ -11,8 +13,10 @@ use crate::decide::check::{self, Errors, TEXT_MAX};
 use crate::decide::draft::Draft;
 use crate::fact::Fact;
 use crate::id::MaintenanceWindowId;
+use crate::incident::{Hold, HoldReason};
 use crate::service::Service;
 use crate::service::maintenance::{MaintenanceWindow, WEEKLY_DURATION_MAX, Weekly, WindowChange};
+use crate::state::State;
 
 /// Maximum number of current and future windows.
 const WINDOWS_MAX: usize = 1_000;
@@ -30,6 +34,7 @@ pub(crate) fn create(
         id: MaintenanceWindowId::from(object),
         description: "".into(),
         services: Vec::new(),
+        include_protected_teams: false,
         condition: None,
         start: now,
         end: now,
@@ -76,11 +81,13 @@ fn apply_change(
     old: &MaintenanceWindow,
     change: &WindowChange,
 ) -> Result<MaintenanceWindow, Rejection> {
-    let WindowChange { description, services, condition, start, end, weekly } = change.clone();
+    let WindowChange { description, services, include_protected_teams, condition, start, end, weekly } =
+        change.clone();
     let changes_times = start.is_some() || end.is_some() || weekly.is_some();
     let mut window = old.clone();
     window.description = description.unwrap_or(window.description);
     window.services = services.unwrap_or(window.services);
+    window.include_protected_teams = include_protected_teams.unwrap_or(window.include_protected_teams);
     window.condition = condition.unwrap_or(window.condition);
     window.start = start.unwrap_or(window.start);
     window.end = end.unwrap_or(window.end);
@@ -147,6 +154,9 @@ fn check_services(draft: &Draft, window: &MaintenanceWindow, errors: &mut Errors
     });
     errors.unless(!window.services.is_empty() || window.condition.is_some(), || {
         "services cannot be empty without a condition: that would silence everything".to_owned()
+    });
+    errors.unless(window.services.is_empty() || !window.include_protected_teams, || {
+        "include_protected_teams applies only to a window without services: remove one of the two".to_owned()
     });
     for (index, service) in window.services.iter().enumerate() {
         errors.exists::<Service>(draft, format_args!("services[{index}]"), *service);
@@ -224,6 +234,27 @@ pub(crate) fn delete(draft: &mut Draft, id: MaintenanceWindowId) -> Result<Comma
         draft.emit(Fact::WindowDeleted { id, at });
     }
     Ok(CommandOutput::Changed)
+}
+
+/// Ends the holds that a global window has on services that have just become protected.
+pub(crate) fn release_protected(draft: &mut Draft, before: &State) {
+    let state = &draft.state;
+    if state.teams.ptr_eq(&before.teams) && state.services.ptr_eq(&before.services) {
+        return;
+    }
+    let mut windows = BTreeMap::new();
+    for incident in state.held.iter().filter_map(|number| state.incidents.get(number)) {
+        if let Some(Hold { reason: HoldReason::Maintenance(id), .. }) = incident.hold
+            && let Some(window) = state.windows.get(&id)
+            && state.is_exempt_from_window(window, incident.service)
+        {
+            windows.insert(id, Arc::clone(window));
+        }
+    }
+    // Storing a window reschedules its holds, which takes one fact however many incidents there are.
+    for window in windows.into_values() {
+        draft.emit(Fact::WindowSet { window: Box::new((*window).clone()), at: draft.now });
+    }
 }
 
 /// Moves recurring windows that have ended to their next occurrence.

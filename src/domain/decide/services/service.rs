@@ -7,7 +7,7 @@ use crate::command::{CommandOutput, Rejection, ServiceChange};
 use crate::decide::check::{self, Errors, LABEL_MAX, TEXT_MAX};
 use crate::decide::draft::Draft;
 use crate::decide::incidents::incident;
-use crate::event::rule::{PAUSE_MAX, RuleScope};
+use crate::event::rule::PAUSE_MAX;
 use crate::fact::Fact;
 use crate::id::{ObjectId, ServiceId};
 use crate::on_call::policy::EscalationPolicy;
@@ -222,7 +222,7 @@ fn is_groupable(field: &str) -> bool {
 /// Checks that the service can be deleted: no rule routes to it, and no heartbeat belongs to it.
 fn check_unused(draft: &Draft, id: ServiceId) -> Result<(), Rejection> {
     let mut errors = Errors::default();
-    let rules = draft.state.rules.get(&RuleScope::Global).map(|rules| rules.as_slice()).unwrap_or_default();
+    let rules = draft.state.global_rules();
     for rule in rules.iter().filter(|rule| rule.actions.route == Some(id)) {
         errors
             .add(format!("global event rule `{}` routes to this service: change the rule first", rule.name));

@@ -110,6 +110,7 @@ pub(super) fn rule(world: &World, text: &str) -> Rule {
     };
     let mut rule = Rule {
         shadow: false,
+        include_protected_teams: false,
         name: name.into(),
         condition,
         disabled: false,

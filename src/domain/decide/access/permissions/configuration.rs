@@ -14,6 +14,7 @@ use crate::map_diff::changed_keys;
 use crate::object::Object;
 use crate::object::tag::Tag;
 use crate::query::access::authorization::{Principal, authorize};
+use crate::query::global_scope::rules_from_first_change;
 use crate::query::ownership::Teams;
 use crate::service::Service;
 use crate::service::business_service::BusinessService;
@@ -70,6 +71,17 @@ impl Comparison<'_> {
                     "delete the protected"
                 };
                 self.require(Administer, &Teams::new(), &self.action(verb, Kind::Team, id.object_id()))?;
+            }
+        }
+        let [old_rules, new_rules] = [self.old, self.new]
+            .map(|state| state.global_rules().iter().filter(|rule| rule.include_protected_teams));
+        if !old_rules.eq(new_rules) {
+            self.require(Administer, &Teams::new(), "change a rule that includes protected teams")?;
+        }
+        for id in changed_keys(&self.old.windows, &self.new.windows) {
+            let mut versions = [self.old, self.new].into_iter().filter_map(|state| state.windows.get(&id));
+            if versions.any(|window| window.include_protected_teams && !window.is_past(self.now)) {
+                self.require(Administer, &Teams::new(), "change maintenance that includes protected teams")?;
             }
         }
         Ok(())
@@ -193,12 +205,17 @@ impl Comparison<'_> {
     }
 
     fn check_rules(&self, scope: RuleScope) -> Result<(), Rejection> {
-        match scope {
-            RuleScope::Service(id) => {
-                self.check_existing("change the rules of", Kind::Service, id.object_id())
-            }
-            RuleScope::Global => self.require(Configure, &Teams::new(), "change a global rule"),
+        if let RuleScope::Service(id) = scope {
+            return self.check_existing("change the rules of", Kind::Service, id.object_id());
         }
+        self.require(Configure, &Teams::new(), "change a global rule")?;
+        for rule in rules_from_first_change(self.old, self.new) {
+            if let Some(service) = rule.actions.route {
+                let verb = format!("change the global rules up to `{}`, which routes events to", rule.name);
+                self.check_existing(&verb, Kind::Service, service.object_id())?;
+            }
+        }
+        Ok(())
     }
 
     /// Whether the object changed only because a deleted object was removed from its dependencies or its tagged

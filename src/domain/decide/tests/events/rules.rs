@@ -115,6 +115,7 @@ fn global_rule_can_route_event_to_another_service() {
         scope,
         rules: vec![Rule {
             shadow: false,
+            include_protected_teams: false,
             name: "r".into(),
             condition: None,
             disabled: false,
