@@ -268,6 +268,7 @@ fn golden_notices_deserialize_and_cover_every_variant() {
         "7/response-notices.jsonl",
         "7/history-notices.jsonl",
         "8/cover-notices.jsonl",
+        "8/teams-notices.jsonl",
     ]
     .into_iter()
     .flat_map(lines)

@@ -2,7 +2,10 @@
 
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
+use pd_domain::id::TeamId;
+use pd_domain::state::State;
 use pd_domain::system::audit::Change;
+use pd_domain::user::team::Team;
 use pd_wire::endpoints;
 use pd_wire::rest::audit as wire;
 use pd_wire::rest::reference::Reference;
@@ -16,16 +19,44 @@ const LIMIT_DEFAULT: usize = 100;
 const LIMIT_MAX: usize = 1_000;
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().add(endpoints::LIST_AUDIT_RECORDS, records)
+    Routes::default()
+        .add(endpoints::LIST_AUDIT_RECORDS, all_records)
+        .add(endpoints::LIST_TEAM_AUDIT_RECORDS, team_records)
+}
+
+async fn all_records(cx: RequestContext) -> ApiResult<wire::Records> {
+    records(&cx, None)
+}
+
+async fn team_records(cx: RequestContext, id: String) -> ApiResult<wire::Records> {
+    let team = cx.object::<Team>(&id)?;
+    let principal = cx.principal();
+    if principal.is_admin() {
+        return records(&cx, Some(team.id));
+    }
+    if principal.role_in(&team).is_none() {
+        let name = &team.name;
+        return Err(Error::denied(format!(
+            "only members of team `{name}` and admins can read its audit log"
+        )));
+    }
+    let mut found = records(&cx, Some(team.id))?;
+    for record in &mut found.records {
+        // A calendar's fields include event titles and filter terms, which are private.
+        if record.root_resource.kind.starts_with(Kind::Calendar.names().singular) {
+            record.details.fields.clear();
+        }
+    }
+    Ok(found)
 }
 
 /// Lists the audit records, newest first.
-async fn records(cx: RequestContext) -> ApiResult<wire::Records> {
-    let query = RecordQuery::parse(&cx)?;
+fn records(cx: &RequestContext, team: Option<TeamId>) -> ApiResult<wire::Records> {
+    let query = RecordQuery::parse(cx)?;
     let view = cx.view()?;
     let mut found: Vec<&Change> = Vec::new();
     for change in cx.state.audit.iter().rev() {
-        if query.matches(change) {
+        if query.matches(change) && team.is_none_or(|team| is_in_team_log(&cx.state, change, team)) {
             found.push(change);
         }
         // Collect one more than the limit to find out whether there is another page.
@@ -42,6 +73,20 @@ async fn records(cx: RequestContext) -> ApiResult<wire::Records> {
         next_cursor: next,
     };
     Ok(response)
+}
+
+fn is_in_team_log(state: &State, change: &Change, team: TeamId) -> bool {
+    if change.is_global || !change.teams.is_empty() {
+        return change.concerns(team);
+    }
+    // Records from before format 8 name no teams, so use the object's current owners.
+    match (Kind::ALL.iter().find(|kind| change.is_about(**kind)), change.object) {
+        (Some(Kind::EventRule), service) => {
+            service.is_none_or(|id| state.service_teams(id.into()).contains(&team))
+        }
+        (Some(kind), Some(id)) => state.owners(*kind, id).contains(&team),
+        _ => false,
+    }
 }
 
 /// Returns a pair of names for each resource type. The first name is used in filters and paths, and the second in

@@ -10,7 +10,7 @@ use super::on_call::{history, moved_shifts};
 use crate::access::actor::Actor;
 use crate::command::{Command, CommandOutput, CommandResult, Operation, Rejection, min_format};
 use crate::decide::access::{administrators, credentials, permissions, secrets, sign_in, team_sync, token};
-use crate::decide::configuration::{audit, configure, object, tag};
+use crate::decide::configuration::{audit, configure, object, tag, team_notices};
 use crate::decide::events::replay;
 use crate::decide::events::rule_commands;
 use crate::decide::incidents::{incident, merge, notes, rating, responders, snooze, status_update, undo};
@@ -60,6 +60,7 @@ pub(super) fn decide(draft: &mut Draft, command: &Command) {
             maintenance::release_protected(draft, checkpoint.state());
             moved_shifts::notify(draft, checkpoint.state(), command);
             audit::record(draft, &checkpoint, command);
+            team_notices::notify(draft, checkpoint.state(), command);
             CommandResult::Done(output)
         }
         Err(rejection) => {

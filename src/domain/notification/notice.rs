@@ -3,7 +3,7 @@
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::id::{CalendarId, ContactMethodId, IncidentNumber, PolicyId, ScheduleId, UserId};
+use crate::id::{CalendarId, ContactMethodId, IncidentNumber, PolicyId, ScheduleId, TeamId, UserId};
 use crate::span::Span;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -67,6 +67,18 @@ pub enum Notice {
         number: u32,
         shift: Span,
     },
+    /// A non-member changed something that affects the team's pages. Since format 8.
+    TeamAffected(OutsideChange),
+}
+
+/// What one command by a non-member changed in a team.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub struct OutsideChange {
+    pub team: TeamId,
+    /// The number of the first audit record.
+    pub record: u64,
+    /// Number of further records.
+    pub more: u16,
 }
 
 /// The first shift that a user gained or lost because of a change.

@@ -7,12 +7,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use imbl::{OrdMap, Vector};
+use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 
 use crate::access::actor::Actor;
-use crate::id::ObjectId;
+use crate::id::{ObjectId, TeamId};
 
 /// The maximum number of changes kept for each manager, admin or account token. Before format 8, all authors share
 /// a single quota of this size.
@@ -41,6 +42,10 @@ pub(crate) enum Quota {
 impl AuditLog {
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &Arc<Change>> {
         self.changes.iter()
+    }
+
+    pub fn get(&self, number: u64) -> Option<&Arc<Change>> {
+        self.changes.get(self.changes.binary_search_by_key(&number, |change| change.number).ok()?)
     }
 
     /// Adds a change from a snapshot.
@@ -98,9 +103,25 @@ pub struct Change {
     /// The fields that changed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fields: Vec<Field>,
+    /// The teams that the object affected before or after the change. Added in format 8.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub teams: Vec<TeamId>,
+    /// Whether this is a global rule or window, which every team's log shows. Added in format 8.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_global: bool,
 }
 
 impl Change {
+    /// Whether the change belongs in this team's audit log.
+    pub fn concerns(&self, team: TeamId) -> bool {
+        self.is_global || self.teams.contains(&team)
+    }
+
+    pub fn is_about(&self, kind: Kind) -> bool {
+        // A list of event rules is audited as one object, under the plural name.
+        [kind.names().singular, kind.names().plural].contains(&&*self.kind)
+    }
+
     /// Returns the user or account token whose quota this change counts against, or `None` for the server's quota.
     pub(crate) fn author(&self) -> Option<ObjectId> {
         self.made_by.or(self.actor.user.map(|user| user.object_id()))
@@ -153,6 +174,8 @@ mod tests {
             object: None,
             name: "".into(),
             fields: Vec::new(),
+            teams: Vec::new(),
+            is_global: false,
         };
         let mut log = AuditLog::default();
         log.record(Arc::new(change(1, "PANN001", None)), Quota::PerAuthor(2));

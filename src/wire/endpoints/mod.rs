@@ -11,6 +11,7 @@ mod on_call;
 mod reports;
 mod server;
 mod services;
+mod team_setup;
 mod teams;
 mod users;
 
@@ -25,6 +26,7 @@ pub use self::on_call::*;
 pub use self::reports::*;
 pub use self::server::*;
 pub use self::services::*;
+pub use self::team_setup::*;
 pub use self::teams::*;
 pub use self::users::*;
 use crate::endpoint::{Call, Route, SelfService};

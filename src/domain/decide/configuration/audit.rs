@@ -13,6 +13,7 @@ use crate::event::rule::RuleScope;
 use crate::fact::Fact;
 use crate::id::{MaintenanceWindowId, ObjectId};
 use crate::map_diff::changed_keys;
+use crate::query::ownership::Teams;
 use crate::state::State;
 use crate::system::audit::{AuditAction, Change, Field, VALUE_CHARS_MAX};
 
@@ -52,7 +53,15 @@ pub(crate) fn record(draft: &mut Draft, before: &Savepoint, command: &Command) {
         let at = draft.now;
         let actor = command.actor;
         let kind = kind.into();
-        let change = Change { number, at, actor, made_by, action, kind, object, name, fields };
+        let mut teams = Teams::new();
+        let mut is_global = false;
+        for state in [old, &draft.state].into_iter().filter(|_| old.has_format_8()) {
+            teams.extend(subject.teams(state));
+            is_global |= subject.is_global(state);
+        }
+        let teams = Vec::from_iter(teams);
+        let change =
+            Change { number, at, actor, made_by, action, kind, object, name, fields, teams, is_global };
         draft.emit(Fact::Audited(Box::new(change)));
     }
 }
@@ -81,6 +90,25 @@ fn is_expired(subject: Subject, state: &State, now: Timestamp) -> bool {
 }
 
 impl Subject {
+    fn teams(self, state: &State) -> Teams {
+        match self {
+            // A user's settings are personal, even if a team pages them.
+            Self::Object(Kind::User, _) => Teams::new(),
+            Self::Object(kind, id) => state.affected_teams(kind, id),
+            Self::Rules(RuleScope::Service(id)) => state.service_teams(id),
+            Self::Rules(RuleScope::Global) | Self::Links | Self::LastResort | Self::DefaultUserRole => {
+                Teams::new()
+            }
+        }
+    }
+
+    fn is_global(self, state: &State) -> bool {
+        let Self::Object(Kind::Window, id) = self else {
+            return matches!(self, Self::Rules(RuleScope::Global));
+        };
+        state.windows.get(&MaintenanceWindowId::from(id)).is_some_and(|window| window.services.is_empty())
+    }
+
     fn kind_and_id(self) -> (&'static str, Option<ObjectId>) {
         match self {
             Self::Object(kind, id) => (kind.names().singular, Some(id)),

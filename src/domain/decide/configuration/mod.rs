@@ -4,3 +4,4 @@ pub(crate) mod audit;
 pub(crate) mod configure;
 pub(crate) mod object;
 pub(crate) mod tag;
+pub(crate) mod team_notices;

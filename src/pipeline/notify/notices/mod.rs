@@ -3,6 +3,7 @@
 mod incidents;
 mod shifts;
 mod sign_in;
+mod teams;
 mod weekly_report;
 
 use std::sync::Arc;
@@ -38,6 +39,7 @@ impl Writer<'_> {
             Notice::CalendarUnread(id) => self.calendar_unread(id),
             Notice::CoverAsked(number) => self.cover_requested(number),
             Notice::CoverUnaccepted { number, shift } => self.cover_unaccepted(number, shift),
+            Notice::TeamAffected(change) => self.team_affected(change),
             Notice::WeeklyReport => self.weekly_report(),
             Notice::SignInCode(nonce) => self.code(self.to.recipient.user()?, nonce),
             Notice::Invitation { nonce, by } => self.invitation(self.to.recipient.user()?, nonce, by),
