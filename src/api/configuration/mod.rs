@@ -116,15 +116,14 @@ async fn plan(cx: &RequestContext, request: Apply) -> Result<DryRun, Error> {
         try_changes(cx, (*cx.state).clone(), Vec::from_iter(renaming), &["name".to_owned()], now).await?;
     let before = config_context(cx, &start, &priorities, now);
     let read = pd_as_code::read(before, configuration).map_err(invalid_configuration)?;
-    let DesiredConfig { mut desired, mut names, mut notes, generated_keys, unmanaged } = read;
+    let DesiredConfig { mut desired, mut names, mut notes, generated_keys, mut unmanaged } = read;
     if prune {
         reject_self_removal(cx, &unmanaged)?;
     }
-    let is_part = |object: &Unmanaged| {
-        matches!(object.deletion, Deletion::ContactMethod(..) | Deletion::Integration(..))
-    };
+    let kept = pruning::keep_self_monitoring(&start, &mut unmanaged);
+    notes.extend(kept.filter(|_| prune));
     let (pruned, unnamed): (Vec<_>, Vec<_>) =
-        unmanaged.iter().partition(|object| prune || (prune_parts && is_part(object)));
+        unmanaged.iter().partition(|object| prune || (prune_parts && pruning::is_part(object)));
     for object in pruned {
         desired.push(Desired::Gone(object.deletion));
         names.push(format!("{} `{}`", object.kind, object.name));

@@ -305,3 +305,19 @@ pub enum Deletion {
     /// An object of a kind that has no dedicated variant. Rejected while another object refers to it.
     Object(Kind, ObjectId),
 }
+
+impl Deletion {
+    /// Returns the object that is deleted, or that loses one of its parts.
+    pub fn object(self) -> (Kind, ObjectId) {
+        match self {
+            Self::User(id) | Self::ContactMethod(id, _) => (Kind::User, id.object_id()),
+            Self::Team(id) => (Kind::Team, id.object_id()),
+            Self::Schedule(id) => (Kind::Schedule, id.object_id()),
+            Self::Policy(id) => (Kind::Policy, id.object_id()),
+            Self::Service(id) | Self::Integration(id, _) => (Kind::Service, id.object_id()),
+            Self::Heartbeat(id) => (Kind::Heartbeat, id.object_id()),
+            Self::Window(id) => (Kind::Window, id.object_id()),
+            Self::Object(kind, id) => (kind, id),
+        }
+    }
+}
