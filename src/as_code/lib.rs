@@ -25,6 +25,7 @@ mod service;
 mod tag;
 mod team;
 mod team_channel;
+mod team_scope;
 #[cfg(test)]
 mod tests;
 pub mod text;
@@ -71,6 +72,7 @@ pub use integration::checked_setup;
 pub use object::Unmanaged;
 pub use plan::{changes, digest};
 pub use reader::DesiredConfig;
+pub use team_scope::changes_outside_team;
 
 /// The context needed to export and read configuration.
 #[derive(Clone, Copy, Debug)]
@@ -84,6 +86,8 @@ pub struct ConfigContext<'a> {
     pub address_rules: &'a pd_channels::AddressRules,
     /// The current time. Windows and layers that have already ended are neither exported nor read.
     pub now: Timestamp,
+    /// The team that the configuration is limited to, or `None` for the whole account.
+    pub team: Option<&'a Team>,
 }
 
 /// Returns the file section for a kind of object, or `None` if that kind cannot appear in files.
@@ -137,7 +141,8 @@ pub fn export_marked(cx: ConfigContext<'_>, generated_keys: &BTreeSet<String>) -
 
 fn export_all(cx: ConfigContext<'_>, secrets: Secrets<'_>) -> Configuration {
     let mut file = Configuration::default();
-    for section in sections() {
+    for section in Kind::ALL.iter().filter(|kind| cx.includes_kind(**kind)).filter_map(|kind| section(*kind))
+    {
         (section.export)(cx, secrets, &mut file);
     }
     file
@@ -149,6 +154,7 @@ fn export_all(cx: ConfigContext<'_>, secrets: Secrets<'_>) -> Configuration {
 /// # Errors
 /// Returns all errors in the file, each naming the object and the field.
 pub fn read(cx: ConfigContext<'_>, mut file: Configuration) -> Result<DesiredConfig, Vec<String>> {
+    team_scope::prepare(cx, &mut file)?;
     let mut reader = reader::Reader::new(cx, &file);
     for section in sections() {
         (section.read)(&mut reader, &mut file);

@@ -83,7 +83,9 @@ impl Section {
 }
 
 fn export<T: ConfigObject>(cx: ConfigContext<'_>, secrets: Secrets<'_>, file: &mut Configuration) {
-    let present = T::table(cx.state).values().filter(|object| !object.has_ended(cx.now));
+    let present = T::table(cx.state)
+        .values()
+        .filter(|object| !object.has_ended(cx.now) && cx.includes(T::KIND, object.id().into()));
     let mut all: Vec<_> = present.map(|object| object.export(cx, secrets)).collect();
     // The sort is stable: objects with the same name stay in order of ID.
     all.sort_by_cached_key(|object| T::NAME(object).to_lowercase());
@@ -115,6 +117,7 @@ fn unmanaged<T: ConfigObject>(reader: &Reader<'_>) -> Vec<Unmanaged> {
             positions.get(&object.key()).and_then(|matches| matches.first().copied()).filter(|_| is_in_file);
         match position {
             Some(position) => found.extend(object.unmanaged_parts(&reader.config.desired[position])),
+            None if !reader.cx.may_prune(T::KIND, object.id().into()) => {}
             None => found.push(Unmanaged {
                 kind: T::KIND.names().label,
                 name: object.title(reader.cx),

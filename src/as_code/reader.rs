@@ -125,13 +125,17 @@ impl<'a> Reader<'a> {
     ) -> usize {
         let existing = T::table(self.cx.state).with_name(T::NAME(in_file));
         let existing = existing.filter(|object| !object.has_ended(self.cx.now)).enumerate();
-        let unmatched = existing.filter(|(_, object)| !self.matched.contains(&object.id().into()));
+        // Another team may use the same name.
+        let (existing, foreign): (Vec<_>, Vec<_>) =
+            existing.partition(|(_, object)| self.cx.includes(T::KIND, object.id().into()));
+        let unmatched =
+            existing.into_iter().filter(|(_, object)| !self.matched.contains(&object.id().into()));
         if let Some((index, object)) = unmatched.min_by_key(|(_, object)| !is_same(object)) {
             self.matched.insert(object.id().into());
             return index;
         }
         let indexes = self.positions.get(&T::KIND).and_then(|by_key| by_key.get(&T::file_key(self, in_file)));
-        indexes.map_or(0, Vec::len)
+        foreign.len() + indexes.map_or(0, Vec::len)
     }
 
     pub(super) fn zone(&mut self, path: &str, name: &str) -> Option<Arc<str>> {

@@ -48,6 +48,7 @@ impl Sandbox {
         let priorities =
             (0..).zip(PRIORITIES).map(|(n, (name, ..))| (name.to_owned(), ID_KEY.priority(n))).collect();
         let cx = ConfigContext {
+            team: None,
             state: &state,
             keyring: &keyring,
             ids: &SystemIds,

@@ -19,6 +19,7 @@ fn read_summary(file: Value) -> String {
     let keyring = Keyring::new([7; 32]);
     let priorities = BTreeMap::from([("P1".to_owned(), "P000001".parse::<PriorityId>().unwrap())]);
     let cx = ConfigContext {
+        team: None,
         state: &state,
         keyring: &keyring,
         ids: &SystemIds,

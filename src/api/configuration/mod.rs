@@ -10,12 +10,14 @@ use std::sync::Arc;
 
 use pd_as_code::{ConfigContext, DesiredConfig, Unmanaged, export_marked};
 use pd_base::time::Timestamp;
+use pd_domain::access::Access;
 use pd_domain::access::actor::Agent;
 use pd_domain::command::desired::{Deletion, Desired};
 use pd_domain::command::{CommandOutput, Operation, Rejection};
 use pd_domain::decide::{authorize_configuration, dry_run_configuration, keeps_administrator};
 use pd_domain::id::PriorityId;
 use pd_domain::object::fold_name;
+use pd_domain::query::ownership::Teams;
 use pd_domain::state::State;
 use pd_domain::user::team::Team;
 use pd_wire::configuration::{Apply, Change, Configuration, Field, Plan, Rename};
@@ -49,6 +51,8 @@ const FIELD_NAMES: [(&str, &str); 6] = [
 pub(super) fn routes() -> Routes {
     Routes::default()
         .add(endpoints::EXPORT_CONFIGURATION, export)
+        .add(endpoints::EXPORT_TEAM, export_team)
+        .add(endpoints::APPLY_TEAM, apply_team)
         .add(endpoints::CHECK_DELETION, deletion_check::check)
         .add(endpoints::APPLY, apply)
         .add(endpoints::APPLY_ON_CALL, apply_on_call)
@@ -56,17 +60,40 @@ pub(super) fn routes() -> Routes {
 }
 
 async fn export(cx: RequestContext) -> ApiResult<One<Configuration>> {
-    let priorities = priorities(&cx)?;
+    export_for(&cx, None)
+}
+
+async fn export_team(cx: RequestContext, id: String) -> ApiResult<One<Configuration>> {
+    export_for(&cx, Some(&*cx.object::<Team>(&id)?))
+}
+
+fn export_for(cx: &RequestContext, team: Option<&Team>) -> ApiResult<One<Configuration>> {
+    let priorities = priorities(cx)?;
     let now = cx.deps().clock.now();
     let viewer = cx.view()?.viewer;
-    Ok(One(pd_as_code::export(config_context(&cx, &cx.state, &priorities, now), &viewer)))
+    Ok(One(pd_as_code::export(config_context(cx, &cx.state, &priorities, team, now), &viewer)))
+}
+
+async fn apply(cx: RequestContext, request: Apply) -> ApiResult<One<Plan>> {
+    apply_for(cx, None, request).await
+}
+
+async fn apply_team(cx: RequestContext, id: String, request: Apply) -> ApiResult<One<Plan>> {
+    let team = cx.object::<Team>(&id)?;
+    cx.authorize(Access::Configure, &Teams::from([team.id]), "apply this team's configuration")?;
+    if request.rename.is_some() {
+        return Err(Error::invalid(
+            "rename: not accepted by this endpoint; use /configuration/without_users",
+        ));
+    }
+    apply_for(cx, Some(&team), request).await
 }
 
 /// Plans the changes, and applies them unless it is a dry run.
-async fn apply(mut cx: RequestContext, request: Apply) -> ApiResult<One<Plan>> {
+async fn apply_for(mut cx: RequestContext, team: Option<&Team>, request: Apply) -> ApiResult<One<Plan>> {
     let dry_run = request.dry_run;
     let expect = request.expect.clone();
-    let DryRun { plan, desired, state } = plan(&cx, request).await?;
+    let DryRun { plan, desired, state } = plan(&cx, team, request).await?;
     if dry_run {
         return Ok(One(plan));
     }
@@ -105,7 +132,7 @@ struct DryRun {
     state: State,
 }
 
-async fn plan(cx: &RequestContext, request: Apply) -> Result<DryRun, Error> {
+async fn plan(cx: &RequestContext, team: Option<&Team>, request: Apply) -> Result<DryRun, Error> {
     // Commands that change a single object apply it in one step, and never show what pruning would do.
     let is_reviewed = request.dry_run || request.expect.is_some();
     let Apply { configuration, prune, prune_parts, rename, .. } = request;
@@ -114,7 +141,7 @@ async fn plan(cx: &RequestContext, request: Apply) -> Result<DryRun, Error> {
     let (renaming, renamed) = rename.map(|rename| renaming(cx, rename)).transpose()?.unzip();
     let (start, renaming) =
         try_changes(cx, (*cx.state).clone(), Vec::from_iter(renaming), &["name".to_owned()], now).await?;
-    let before = config_context(cx, &start, &priorities, now);
+    let before = config_context(cx, &start, &priorities, team, now);
     let read = pd_as_code::read(before, configuration).map_err(invalid_configuration)?;
     let DesiredConfig { mut desired, mut names, mut notes, generated_keys, mut unmanaged } = read;
     if prune {
@@ -124,6 +151,13 @@ async fn plan(cx: &RequestContext, request: Apply) -> Result<DryRun, Error> {
     notes.extend(kept.filter(|_| prune));
     let (pruned, unnamed): (Vec<_>, Vec<_>) =
         unmanaged.iter().partition(|object| prune || (prune_parts && pruning::is_part(object)));
+    if team.is_some() {
+        let (unpruned, _) = try_changes(cx, start.clone(), desired.clone(), &names, now).await?;
+        let errors = pd_as_code::changes_outside_team(before, &unpruned);
+        if !errors.is_empty() {
+            return Err(invalid_configuration(errors));
+        }
+    }
     for object in pruned {
         desired.push(Desired::Gone(object.deletion));
         names.push(format!("{} `{}`", object.kind, object.name));
@@ -136,6 +170,8 @@ async fn plan(cx: &RequestContext, request: Apply) -> Result<DryRun, Error> {
     keeps_administrator(&cx.state, &state, now).map_err(|rejection| {
         invalid_configuration(error_lines(rejection).map(|error| format!("users: {error}")).collect())
     })?;
+    // Compare the whole account, so that an object that merely leaves the team is not shown as removed.
+    let before = ConfigContext { team: None, ..before };
     let after = ConfigContext { state: &state, ..before };
     let mut changes = Vec::from_iter(renamed);
     changes.extend(pd_as_code::changes(
@@ -205,10 +241,19 @@ fn config_context<'a>(
     cx: &'a RequestContext,
     state: &'a State,
     priorities: &'a BTreeMap<String, PriorityId>,
+    team: Option<&'a Team>,
     now: Timestamp,
 ) -> ConfigContext<'a> {
     let address_rules = &cx.deps().settings.address_rules;
-    ConfigContext { state, keyring: &cx.deps().keyring, ids: &*cx.deps().ids, priorities, address_rules, now }
+    ConfigContext {
+        state,
+        keyring: &cx.deps().keyring,
+        ids: &*cx.deps().ids,
+        priorities,
+        address_rules,
+        now,
+        team,
+    }
 }
 
 fn priorities(cx: &RequestContext) -> Result<BTreeMap<String, PriorityId>, Error> {

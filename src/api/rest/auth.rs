@@ -8,6 +8,7 @@ use axum::extract::{MatchedPath, Request, State as Extract};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, HeaderValue, Method, header};
+use pd_base::encoding::shell_quote;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 use pd_domain::access::Access;
@@ -18,6 +19,7 @@ use pd_domain::query::access::last_administrator;
 use pd_domain::state::State;
 use pd_pipeline::keyring::hex;
 use pd_wire::endpoint::{DRY_RUN_PREFIX, Route, SelfService, undocumented};
+use pd_wire::endpoints::{APPLY, LIST_AUDIT_RECORDS};
 use sha2::{Digest as _, Sha256};
 use subtle::ConstantTimeEq as _;
 
@@ -103,6 +105,13 @@ pub fn check_access(
 /// Returns a denial that names a protected team and who can help. The body has not been read yet, so the team is that
 /// of the object in the path, or else the caller's own.
 fn team_denial(state: &State, token: &Token, route: &Route, path: &str) -> Option<Error> {
+    if [APPLY.route.path, LIST_AUDIT_RECORDS.route.path].contains(&route.path) {
+        let team = &state.teams.referrers(token.user?).next()?.name;
+        return Some(Error::denied(format!(
+            "this needs the admin role, unless you limit it to a team: add `--team {}`",
+            shell_quote(team)
+        )));
+    }
     if RoleScope::of(route) != RoleScope::Team {
         return None;
     }

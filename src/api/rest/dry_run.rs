@@ -13,7 +13,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 use http::StatusCode;
 use pd_wire::endpoint::Route;
-use pd_wire::endpoints::{APPLY, APPLY_ON_CALL, APPLY_WITHOUT_USERS, SEND_SERVICE_EVENT};
+use pd_wire::endpoints::{APPLY, APPLY_ON_CALL, APPLY_TEAM, APPLY_WITHOUT_USERS, SEND_SERVICE_EVENT};
 use pd_wire::param::DRY_RUN;
 use pd_wire::rest::dry_run::DryRunOutcome;
 use pd_wire::rest::envelope::One;
@@ -66,7 +66,13 @@ pub(crate) async fn mark_if_requested(request: Request, next: Next) -> ApiResult
         });
     }
     // A configuration has its own `dry_run` field. The fields of an event come from monitoring, and must not stop a page.
-    let exempt = [APPLY.route, APPLY_ON_CALL.route, APPLY_WITHOUT_USERS.route, SEND_SERVICE_EVENT.route];
+    let exempt = [
+        APPLY.route,
+        APPLY_ON_CALL.route,
+        APPLY_TEAM.route,
+        APPLY_WITHOUT_USERS.route,
+        SEND_SERVICE_EVENT.route,
+    ];
     if exempt.iter().any(|exempt| exempt.path == route.path) {
         return Ok(next.run(request).await);
     }

@@ -14,7 +14,7 @@ use pd_base::text::count_of;
 use pd_client::{Client, Timeouts};
 use pd_wire::configuration::{Apply, Configuration, Plan};
 use pd_wire::endpoint::Endpoint;
-use pd_wire::endpoints::{APPLY, APPLY_ON_CALL, APPLY_WITHOUT_USERS};
+use pd_wire::endpoints::{APPLY, APPLY_ON_CALL, APPLY_TEAM, APPLY_WITHOUT_USERS};
 use pd_wire::rest::envelope::One;
 
 use crate::error::{CliError, Exit};
@@ -47,6 +47,8 @@ Examples:
   Also remove objects that are not in the files:
   $ pd apply -f oncall/ --prune
 
+  Apply one team's file, as a manager of that team:
+  $ pd apply -f payments.toml --team payments --prune
   In CI, without prompting:
   $ pd apply -f oncall/ --prune --yes
 
@@ -81,6 +83,9 @@ pub struct Args {
     /// Remove objects missing from the files (only for object types that the files contain)
     #[arg(long)]
     prune: bool,
+    /// Change and prune only this team's objects; needs the manager role instead of admin
+    #[arg(long, value_name = "TEAM")]
+    team: Option<String>,
     /// Skip the confirmation prompt
     #[arg(short, long)]
     yes: bool,
@@ -88,7 +93,7 @@ pub struct Args {
     #[arg(long)]
     error_unchanged: bool,
     /// Print the JSON Schema of the files and exit; needs no server
-    #[arg(long, conflicts_with_all = ["files", "bare_files", "dry_run", "prune", "error_unchanged"])]
+    #[arg(long, conflicts_with_all = ["files", "bare_files", "dry_run", "prune", "team", "error_unchanged"])]
     schema: bool,
 }
 
@@ -97,7 +102,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         session.out.raw(format!("{}\n", pretty(&schema::for_editors())).as_bytes())?;
         return Ok(Exit::Ok);
     }
-    let files = Files::read(&[args.files, args.bare_files].concat())?;
+    let mut files = Files::read(&[args.files, args.bare_files].concat())?;
     for skipped in &files.skipped {
         let file = escape(&skipped.display().to_string());
         session.out.warn(&format!(
@@ -107,6 +112,10 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     condition::warn_about_files(session, &files.configuration);
     let options = ApplyOptions { dry_run: args.dry_run, prune: args.prune, can_prune: true, yes: args.yes };
     let client = session.client().await?;
+    if let Some(name) = &args.team {
+        files.team =
+            Some(lookup::find_for_removal(session, &client, Kind::Team, name).await?.head.id.clone());
+    }
     let plan = plan_and_apply(session, &client, &files, options).await?;
     Ok(if plan.changes.is_empty() && args.error_unchanged { Exit::Unchanged } else { Exit::Ok })
 }
@@ -294,7 +303,11 @@ pub async fn submit(
     files: &Files,
     options: Apply,
 ) -> anyhow::Result<Plan> {
-    let request = endpoint.send(Apply { configuration: files.configuration.clone(), ..options });
+    let body = Apply { configuration: files.configuration.clone(), ..options };
+    let request = match &files.team {
+        Some(team) => APPLY_TEAM.send_to(team, body),
+        None => endpoint.send(body),
+    };
     let slow_client = client.with_timeouts(Timeouts { attempt: APPLY_TIMEOUT, total: APPLY_TIMEOUT });
     match slow_client.call(&request).await {
         Ok(response) => Ok(response.json::<One<Plan>>()?.0),

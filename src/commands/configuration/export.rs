@@ -1,5 +1,6 @@
 //! `pd export`: prints the configuration in the format that `pd apply` reads.
 
+use pd_base::kind::Kind;
 use pd_client::Client;
 use pd_wire::configuration::{self, Configuration};
 use pd_wire::endpoints;
@@ -9,12 +10,14 @@ use toml_edit::{Array, DocumentMut, Formatted, InlineTable, Item, Table, Value};
 
 use super::apply::files;
 use crate::error::{CliError, Exit};
+use crate::lookup;
 use crate::output::{Format, escape_json, pretty};
 use crate::session::Session;
 
 const EXAMPLES: &str = "\
 Examples:
   $ pd export > oncall.toml
+  $ pd export --team payments > payments.toml
   $ pd export --only schedules,escalation_policies
   $ pd export -o json > oncall.json";
 
@@ -47,11 +50,19 @@ pub struct Args {
     #[arg(long, value_name = "KINDS", value_delimiter = ',')]
     #[arg(help = format!("Export only these object types: {}", known_kinds().join(", ")))]
     only: Vec<String>,
+    /// Export only this team's objects, for `pd apply --team`
+    #[arg(long, value_name = "TEAM")]
+    team: Option<String>,
 }
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let configuration = only(current(&client).await?, &args.only)?;
+    let call = match &args.team {
+        Some(name) => endpoints::EXPORT_TEAM.call_at(&lookup::id(&client, Kind::Team, name).await?),
+        None => endpoints::EXPORT_CONFIGURATION.call(),
+    };
+    let One(all) = client.call(&call).await?.json::<One<Configuration>>()?;
+    let configuration = only(all, &args.only)?;
     let value = serde_json::to_value(&configuration)?;
     session.out.restrict_file();
     if !session.out.is_unchanged() || session.out.format() == Format::Yaml {

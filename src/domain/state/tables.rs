@@ -188,7 +188,7 @@ impl State {
     }
 
     /// Returns the objects that were created, changed or deleted since `old`, ordered by kind.
-    pub(crate) fn changed_objects(&self, old: &State) -> impl Iterator<Item = (Kind, ObjectId)> {
+    pub fn changed_objects(&self, old: &State) -> impl Iterator<Item = (Kind, ObjectId)> {
         let tables = Kind::ALL.iter().filter_map(move |kind| Some((*kind, self.table(*kind)?)));
         tables.flat_map(move |(kind, table)| table.changed_since(old).into_iter().map(move |id| (kind, id)))
     }

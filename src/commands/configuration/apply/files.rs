@@ -21,6 +21,8 @@ pub(super) const BYTES_MAX: u64 = 12 << 20;
 #[derive(Debug, Default)]
 pub struct Files {
     pub(crate) configuration: Configuration,
+    /// The ID of the team that the files are limited to.
+    pub(crate) team: Option<String>,
     /// The objects read so far, keyed by kind. Used only while the files are being read.
     lists: BTreeMap<String, Vec<Value>>,
     /// The file that defines each object, keyed by the object's name in error messages, such as `services["api"]`.
