@@ -8,7 +8,9 @@ use pd_api::routes::Routes;
 use pd_api::view::View;
 use pd_base::config::exact_duration;
 use pd_base::encoding::shell_quote;
+use pd_base::text::some_of;
 use pd_domain::access::Access::Observe;
+use pd_domain::event::rule::{Rule, RuleScope};
 use pd_domain::id::ObjectId;
 use pd_domain::object::{Object, Table};
 use pd_domain::on_call::policy::{EscalationPolicy, Strategy, Target};
@@ -25,6 +27,7 @@ use super::manual_page::on_call_now;
 /// Maximum number of cards on the page. The others can be found by searching.
 const CARDS_MAX: usize = 40;
 const FINDINGS_MAX: usize = 50;
+const RULES_MAX: usize = 10;
 
 pub(crate) fn routes() -> Routes {
     Routes::default().get("/app/services", Observe, services).get("/app/policies", Observe, policies).get(
@@ -184,11 +187,16 @@ pub(crate) fn service(view: &View<'_>, service: &Service) -> Vec<(String, String
         }
     });
     let heartbeats = view.state.heartbeats.referrers(service.id).map(|heartbeat| heartbeat.name());
+    let global = view.state.global_rules().iter().filter(|rule| view.state.rule_applies_to(rule, service.id));
+    let own =
+        view.state.rules.get(&RuleScope::Service(service.id)).into_iter().flat_map(|rules| rules.iter());
     let facts = [
         ("Description", service.description.as_deref().unwrap_or_default().to_owned()),
         ("Policy", view.name(service.escalation_policy).into_owned()),
         ("Urgency", urgency.to_owned()),
         ("Grouping", grouping.unwrap_or_default()),
+        ("Global rules", rule_names(global)),
+        ("Event rules", rule_names(own)),
         (
             "Alert sources",
             Vec::from_iter(
@@ -198,6 +206,14 @@ pub(crate) fn service(view: &View<'_>, service: &Service) -> Vec<(String, String
         ),
     ];
     facts.map(|(name, value)| (name.to_owned(), value)).into()
+}
+
+/// Lists the rules that are in effect, and points out those that keep alerts from paging.
+fn rule_names<'a>(rules: impl Iterator<Item = &'a Rule>) -> String {
+    let label = |rule: &Rule| {
+        if rule.silences() { format!("{} (silences alerts)", rule.name) } else { rule.name.to_string() }
+    };
+    some_of(rules.filter(|rule| rule.is_active()).map(label), RULES_MAX)
 }
 
 pub(crate) fn policy(view: &View<'_>, policy: &EscalationPolicy) -> Vec<(String, String)> {

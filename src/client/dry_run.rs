@@ -38,6 +38,14 @@ impl Client {
         Ok(DryRunOutcome::default())
     }
 
+    /// Returns how a request that is about to be sent would affect teams. Errors are left for the real request to
+    /// report, and a server without dry runs reports no effects.
+    pub async fn team_impact(&self, request: impl Into<Request>) -> Vec<String> {
+        let response = self.send(&with_prefix(request.into())).await;
+        let outcome = response.and_then(|response| response.json::<One<DryRunOutcome>>());
+        outcome.map(|One(outcome)| outcome.team_impact).unwrap_or_default()
+    }
+
     /// Older releases respond to an unknown path just as they do to an unknown ID, so try a path without an ID.
     async fn supports_dry_runs(&self) -> Result<bool, Error> {
         match self.send(&with_prefix(Request::from(&endpoints::LIST_ABILITIES.call()))).await {

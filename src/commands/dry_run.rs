@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use super::error::Exit;
 use super::incidents::notified;
+use super::output::escape;
 use super::session::Session;
 
 #[derive(Debug, Clone, Copy, clap::Args)]
@@ -61,6 +62,9 @@ impl Preview {
         action: &str,
     ) -> anyhow::Result<Exit> {
         let Self(outcome) = self;
+        for line in &outcome.team_impact {
+            session.out.warn(&escape(line));
+        }
         let text = if outcome.unchanged {
             format!("no need to {action}; nothing changed")
         } else {

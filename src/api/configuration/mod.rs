@@ -29,6 +29,7 @@ use crate::rest::context::RequestContext;
 use crate::rest::error::{ApiResult, Error};
 use crate::routes::Routes;
 use crate::services::first_ping;
+use crate::view::team_impact;
 
 /// Number of objects that a dry run processes before it yields to other tasks.
 const STEP: usize = 50;
@@ -196,8 +197,18 @@ async fn plan(cx: &RequestContext, team: Option<&Team>, request: Apply) -> Resul
     };
     let digest = pd_as_code::digest(&changes);
     let former_users = former_users(cx, &state);
+    let team_impact = team_impact::describe(&cx.state, &state, now);
     Ok(DryRun {
-        plan: Plan { digest, applied: false, changes, effects: effects.moves, unnamed, notes, former_users },
+        plan: Plan {
+            digest,
+            applied: false,
+            changes,
+            effects: effects.moves,
+            unnamed,
+            notes,
+            former_users,
+            team_impact,
+        },
         desired,
         state,
     })

@@ -312,8 +312,8 @@ impl RequestContext {
     ) -> Result<CommandOutput, Error> {
         if let Some(dry_run) = &self.dry_run {
             let (output, decision) = self.decide_on_copy(operation, subject)?;
-            self.state = Arc::new(decision.state);
-            dry_run.record(self.view()?.dry_run_outcome(&decision.facts));
+            let before = std::mem::replace(&mut self.state, Arc::new(decision.state));
+            dry_run.record(self.view()?.dry_run_outcome(&before, &decision.facts));
             return Ok(output);
         }
         let actor = self.actor()?;

@@ -2,14 +2,15 @@
 
 use pd_domain::fact::Fact;
 use pd_domain::id::UserId;
+use pd_domain::state::State;
 use pd_wire::rest::dry_run::DryRunOutcome;
 use pd_wire::rest::status_update::Recipients;
 
-use super::View;
+use super::{View, team_impact};
 
 impl View<'_> {
     /// The view must show the state after `facts`.
-    pub(crate) fn dry_run_outcome(&self, facts: &[Fact]) -> DryRunOutcome {
+    pub(crate) fn dry_run_outcome(&self, before: &State, facts: &[Fact]) -> DryRunOutcome {
         let mut paged = Recipients::default();
         for fact in facts {
             match fact {
@@ -35,6 +36,7 @@ impl View<'_> {
         }
         // Every command stores its result, even if it changes nothing else.
         let unchanged = facts.iter().all(|fact| matches!(fact, Fact::CommandJudged { .. }));
-        DryRunOutcome { unchanged, paged, errors: Vec::new() }
+        let team_impact = team_impact::describe(before, self.state, self.now);
+        DryRunOutcome { unchanged, paged, errors: Vec::new(), team_impact }
     }
 }

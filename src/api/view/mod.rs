@@ -12,6 +12,7 @@ mod responder;
 pub(crate) mod rule_text;
 mod schedule;
 mod service;
+pub(crate) mod team_impact;
 mod timeline;
 pub mod timeline_text;
 mod user;

@@ -17,6 +17,7 @@ use pd_wire::endpoint::Endpoint;
 use pd_wire::endpoints::{APPLY, APPLY_ON_CALL, APPLY_TEAM, APPLY_WITHOUT_USERS};
 use pd_wire::rest::envelope::One;
 
+use crate::confirmation::Confirmation;
 use crate::error::{CliError, Exit};
 use crate::incidents::still_paging;
 use crate::lookup;
@@ -131,7 +132,8 @@ pub struct ApplyOptions {
     pub yes: bool,
 }
 
-/// Shows the plan and applies it. Asks for confirmation first if the plan removes anything.
+/// Shows the plan and applies it. Asks for confirmation first if the plan removes anything, or, on a terminal, if it
+/// affects teams.
 pub async fn plan_and_apply(
     session: &mut Session,
     client: &Client,
@@ -152,11 +154,17 @@ pub async fn plan_and_apply(
         return Ok(preview);
     }
     let removed = preview.changes.iter().filter(|change| plan::removes(change)).count();
-    if removed > 0 && !options.yes {
+    let affects_teams = !preview.team_impact.is_empty() && session.out.can_prompt();
+    let needs_confirmation = (removed > 0 || affects_teams) && !options.yes;
+    if needs_confirmation {
         if session.out.is_text() {
             session.out.text(&plan::describe(&preview))?;
         }
-        confirm(session, removed)?;
+        if removed > 0 {
+            confirm(session, removed)?;
+        } else {
+            Confirmation { yes: false }.ask(session, "apply these changes")?;
+        }
     }
     let sets_window = preview.changes.iter().any(plan::sets_window);
     let windows_before = if sets_window { still_paging::open_windows(client).await } else { None };
@@ -170,7 +178,7 @@ pub async fn plan_and_apply(
     if hides_unnamed {
         applied.unnamed.clear();
     }
-    let shown_already = removed > 0 && !options.yes && session.out.is_text();
+    let shown_already = needs_confirmation && session.out.is_text();
     if shown_already {
         session.out.text(&plan::summary(&applied, false))?;
         show_notes(session, &applied);

@@ -64,12 +64,23 @@ async fn apply_file(
     session: &mut Session,
     client: &Client,
     path: &Path,
-    Consent { yes, dry }: Consent,
+    consent: Consent,
     build_request: impl Fn(&mut Configuration) -> anyhow::Result<Apply>,
 ) -> anyhow::Result<Exit> {
     let mut files = Files::read(&[path.to_owned()])?;
     let options = build_request(&mut files.configuration)?;
-    let plan = super::submit(client, &files, Apply { dry_run: true, ..options.clone() }).await?;
+    review_and_apply(session, client, &files, options, consent).await
+}
+
+/// Shows the plan, asks for confirmation if possible, and applies exactly that plan.
+pub(super) async fn review_and_apply(
+    session: &mut Session,
+    client: &Client,
+    files: &Files,
+    options: Apply,
+    Consent { yes, dry }: Consent,
+) -> anyhow::Result<Exit> {
+    let plan = super::submit(client, files, Apply { dry_run: true, ..options.clone() }).await?;
     if dry.is_set() || plan.changes.is_empty() {
         return super::show(session, &plan, true);
     }
@@ -80,7 +91,7 @@ async fn apply_file(
             return Err(CliError::failed("no changes were made").into());
         }
     }
-    let applied = super::submit(client, &files, Apply { expect: Some(plan.digest), ..options }).await?;
+    let applied = super::submit(client, files, Apply { expect: Some(plan.digest), ..options }).await?;
     if should_confirm {
         Ok(session.out.text("done").map(|()| Exit::Ok)?)
     } else {

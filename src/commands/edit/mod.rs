@@ -65,6 +65,11 @@ pub(crate) trait Fields: clap::Args {
     /// Example commands, one per line, each starting with `  $ `.
     const EXAMPLES: &'static str;
 
+    /// Whether to show the plan and ask for confirmation before saving, if there is a terminal.
+    fn needs_review(&self) -> bool {
+        false
+    }
+
     async fn change(
         self,
         object: &mut Self::Object,
@@ -132,9 +137,18 @@ impl<F: Fields> Command<F> {
         };
         let client = session.client().await?;
         let mut found = Found::<F::Object>::find(&client, &object).await?;
+        let needs_review = fields.needs_review() && !dry.is_set() && session.out.can_prompt();
         fields.change(&mut found.new, session, &client).await?;
         if let Some(name) = name {
             *F::Object::NAME(&mut found.new) = name;
+        }
+        if needs_review {
+            let options = found.apply_options(found.new.clone())?;
+            let files = Files::from_configuration(configuration_with(found.new));
+            let exit =
+                editor::review_and_apply(session, &client, &files, options, Consent { yes: false, dry })
+                    .await?;
+            return Ok((exit, None));
         }
         let unsaved = dry.is_set().then(|| found.new.clone());
         Ok((found.save(session, &client, dry).await?, unsaved))

@@ -8,6 +8,7 @@ use pd_domain::user::team::TeamRole;
 use pd_wire::configuration::{self as file, Member};
 
 use super::{Fields, names, set, set_duration, set_text};
+use crate::confirmation::Confirmation;
 use crate::error::CliError;
 use crate::lookup;
 use crate::output::escape;
@@ -34,11 +35,17 @@ pub(crate) struct Team {
     /// Send a test page this long before each shift (0s to disable)
     #[arg(long, value_name = "DURATION", value_parser = length)]
     test_before_shift: Option<Duration>,
+    #[command(flatten)]
+    confirmation: Confirmation,
 }
 
 impl Fields for Team {
     type Object = file::Team;
     const EXAMPLES: &'static str = "  $ pd team set platform --add hana --remove bob\n  $ pd team set platform --name core\n  $ pd team set platform --default-role observer";
+
+    fn needs_review(&self) -> bool {
+        self.default_role.is_some() && !self.confirmation.yes
+    }
 
     async fn change(self, team: &mut file::Team, _: &Session, client: &Client) -> anyhow::Result<()> {
         set_text(&mut team.description, self.description);

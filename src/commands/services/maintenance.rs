@@ -12,6 +12,7 @@ use pd_wire::rest::maintenance_window::{MaintenanceWindow, Recurrence, WindowUpd
 use pd_wire::rest::reference::{Reference, ReferenceInput};
 use pd_wire::{endpoints, param};
 
+use crate::confirmation::Confirmation;
 use crate::dry_run::DryRun;
 use crate::edit;
 use crate::error::{CliError, Exit};
@@ -90,6 +91,8 @@ struct Create {
     clock: ZoneArgs,
     #[command(flatten)]
     dry: DryRun,
+    #[command(flatten)]
+    confirmation: Confirmation,
 }
 
 /// List current and upcoming maintenance windows, earliest first
@@ -334,6 +337,9 @@ async fn create_window(session: &mut Session, args: Create) -> anyhow::Result<Ex
         let exit = preview.report(session, "maintenance_window", &window, &description)?;
         still_paging::after_window(session, &client, &planned_window(window, services, now)).await;
         return Ok(exit);
+    }
+    if services.is_empty() {
+        args.confirmation.review(session, &client.team_impact(&call).await, "create this window")?;
     }
     let window = client.submit(call).await?;
     let created = created_line(Kind::Window, &window.description, &window.head.id);

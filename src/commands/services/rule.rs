@@ -274,7 +274,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
                 confirmation.ask(session, &format!("remove the rule {}", escape(&removed)))?;
             }
             rules.retain(|rule| rule.name != removed);
-            let rules = save_rules(session, &client, &of, rules, dry).await?;
+            let rules = save_rules(session, &client, &of, rules, dry, Confirmation::SKIP).await?;
             if !dry.is_set() && session.out.is_text() {
                 session.out.note(&format!("removed the rule {}", escape(&removed)));
             }
@@ -305,7 +305,7 @@ async fn set_enabled(
     if !is_changed && session.out.is_text() {
         session.out.note(&format!("the rule {} is already {state}; nothing changed", escape(&name)));
     }
-    let rules = save_rules(session, client, &of, rules, dry).await?;
+    let rules = save_rules(session, client, &of, rules, dry, Confirmation::SKIP).await?;
     if is_changed && !dry.is_set() && session.out.is_text() {
         session.out.note(&format!("{state} the rule {}", escape(&name)));
     }
@@ -382,7 +382,7 @@ async fn replace_rules(
     rules: Vec<Typed<EventRule>>,
     dry: DryRun,
 ) -> anyhow::Result<Exit> {
-    let rules = save_rules(session, client, scope, rules, dry).await?;
+    let rules = save_rules(session, client, scope, rules, dry, Confirmation::SKIP).await?;
     show(session, client, rules).await
 }
 
@@ -393,6 +393,7 @@ async fn save_rules(
     scope: &RuleScope,
     rules: Vec<Typed<EventRule>>,
     dry: DryRun,
+    confirmation: Confirmation,
 ) -> anyhow::Result<Vec<Typed<EventRule>>> {
     let service = scope.service_id(client).await?;
     for rule in &rules {
@@ -404,11 +405,16 @@ async fn save_rules(
         None => endpoints::SET_GLOBAL_RULES.forward(Many(rules.clone())),
     };
     if dry.is_set() {
-        client.dry_run(&call).await?;
+        for line in client.dry_run(&call).await?.team_impact {
+            session.out.warn(&escape(&line));
+        }
         if session.out.is_text() {
             session.out.note("resulting rules (dry run):");
         }
         return Ok(rules);
+    }
+    if scope.service.is_none() {
+        confirmation.review(session, &client.team_impact(&call).await, "save this rule")?;
     }
     Ok(client.many(&call.with_key(client.fresh_key())).await?)
 }

@@ -54,6 +54,17 @@ pub struct Rule {
     pub include_protected_teams: bool,
 }
 
+impl Rule {
+    pub fn is_active(&self) -> bool {
+        !self.disabled && !self.shadow
+    }
+
+    /// Whether the alerts that match page no one.
+    pub fn silences(&self) -> bool {
+        self.is_active() && (self.actions.drop || self.actions.suppress)
+    }
+}
+
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Actions {

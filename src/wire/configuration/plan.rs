@@ -51,6 +51,9 @@ pub struct Plan {
     /// The email addresses of the users to create who were deleted or offboarded before.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub former_users: Vec<String>,
+    /// How teams are affected: who gains or loses permissions, and which services a global rule or window reaches.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub team_impact: Vec<String>,
 }
 
 crate::rest::envelope::named! {

@@ -16,6 +16,9 @@ pub struct DryRunOutcome {
     /// The parts of the request that would fail without failing the rest.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub errors: Vec<String>,
+    /// How teams are affected: who gains or loses permissions, and which services a global rule or window reaches.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub team_impact: Vec<String>,
 }
 
 named! { DryRunOutcome: "dry_run", "dry_runs"; }
@@ -27,6 +30,7 @@ impl DryRunOutcome {
             all.unchanged &= step.unchanged;
             all.paged.merge(step.paged);
             all.errors.extend(step.errors);
+            all.team_impact.extend(step.team_impact);
             all
         });
         combined.unwrap_or_default()

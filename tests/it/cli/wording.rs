@@ -137,11 +137,14 @@ fn create_commands_report_in_one_form() {
         assert_eq!(created, format!("created {label} {name} ({})\n", id(kind, name)));
     }
     assert_eq!(
-        office.run("pd rule add noise --if true --drop"),
+        office.run("pd rule add noise --if true --drop 2>/dev/null"),
         "created rule noise (1 of 1 in the global rules)\n"
     );
 
-    assert_eq!(office.run("pd rule add more --if true --drop --first --jq '.[].name'"), "more\nnoise\n");
+    assert_eq!(
+        office.run("pd rule add more --if true --drop --first --jq '.[].name' 2>/dev/null"),
+        "more\nnoise\n"
+    );
     assert_eq!(office.run("pd team create idle --jq '.changes[].action'"), "create\n");
 }
 

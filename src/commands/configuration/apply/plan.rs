@@ -37,6 +37,11 @@ pub fn describe(plan: &Plan) -> String {
         lines.push("On-call changes in the next four weeks:".to_owned());
         lines.extend(plan.effects.iter().flat_map(effect));
     }
+    if !plan.team_impact.is_empty() {
+        lines.push(String::new());
+        lines.push("Effect on teams:".to_owned());
+        lines.extend(plan.team_impact.iter().map(|line| format!("  {}", escape(line))));
+    }
     let (removable, kept): (Vec<_>, Vec<_>) =
         plan.unnamed.iter().partition(|object| object.prune_error.is_none());
     lines.extend(unmanaged_list(&removable, "would be removed by --prune"));

@@ -6,6 +6,7 @@ use pd_wire::rest::event_rule::EventRule;
 use serde_json::json;
 
 use super::{RuleArgs, RuleScope, build_rule, fetch_rules, save_rules, show};
+use crate::confirmation::Confirmation;
 use crate::dry_run::DryRun;
 use crate::error::Exit;
 use crate::output::escape;
@@ -37,6 +38,8 @@ pub(super) struct Add {
     rule: RuleArgs,
     #[command(flatten)]
     dry: DryRun,
+    #[command(flatten)]
+    confirmation: Confirmation,
 }
 
 pub(super) async fn run(session: &mut Session, client: &Client, args: Add) -> anyhow::Result<Exit> {
@@ -44,7 +47,7 @@ pub(super) async fn run(session: &mut Session, client: &Client, args: Add) -> an
     let index = if args.first { 0 } else { rules.len() };
     let rule = build_rule(client, &args.name, args.rule).await?;
     rules.insert(index, Typed::read(json!(EventRule { shadow: args.shadow, ..rule }))?);
-    let rules = save_rules(session, client, &args.of, rules, args.dry).await?;
+    let rules = save_rules(session, client, &args.of, rules, args.dry, args.confirmation).await?;
     // Machine-readable formats print the whole list.
     if args.dry.is_set() || !session.out.is_prose() {
         return show(session, client, rules).await;

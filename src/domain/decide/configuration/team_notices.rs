@@ -123,7 +123,7 @@ fn teams_in_global_scope(old: &State, new: &State, change: &Change) -> Teams {
         services.filter(|service| versions.iter().any(|window| new.window_covers(window, *service))).collect()
     } else {
         let mut rules: Vec<_> = rules_from_first_change(old, new).collect();
-        rules.retain(|rule| !rule.disabled && !rule.shadow);
+        rules.retain(|rule| rule.is_active());
         services.filter(|service| rules.iter().any(|rule| new.rule_applies_to(rule, *service))).collect()
     };
     reached.into_iter().flat_map(|service| new.service_teams(service)).collect()
