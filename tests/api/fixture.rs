@@ -74,7 +74,9 @@ impl Ids for CountingIds {
     fn fill(&self, bytes: &mut [u8]) {
         for byte in bytes {
             let n = self.0.fetch_add(1, Ordering::Relaxed);
-            *byte = (n.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 56) as u8;
+            // One multiplication alone yields only a few thousand different IDs.
+            let mixed = n.wrapping_mul(0x9E37_79B9_7F4A_7C15);
+            *byte = ((mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9) >> 56) as u8;
         }
     }
 }

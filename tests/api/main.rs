@@ -27,4 +27,5 @@ mod rules;
 mod schedules;
 mod stream;
 mod stubs;
+mod team_permissions;
 mod teams;

@@ -4,10 +4,13 @@
 use std::collections::BTreeMap;
 
 use futures_util::FutureExt as _;
+use pd_api::rest::team_routes::RoleScope;
 use pd_api::table;
 use pd_app::page_table;
 use pd_domain::access::Access;
+use pd_domain::query::access::authorization::Principal;
 use pd_domain::user::Role;
+use pd_domain::user::team::TeamRole;
 use pd_wire::endpoint::{Route, SelfService};
 use serde_json::{Value, json};
 
@@ -228,11 +231,17 @@ async fn token_cannot_create_more_privileged_token() {
 /// level. Each cell lists the HTTP methods that require that level.
 fn access_table() -> String {
     let columns = [Access::Observe, Access::Respond, Access::Configure, Access::Administer];
-    let mut paths: BTreeMap<&str, (Vec<Vec<&str>>, Vec<String>)> = BTreeMap::new();
-    for Route { method, path, access, self_service, .. } in table().into_iter().chain(page_table()) {
+    let mut paths: BTreeMap<&str, (Vec<Vec<String>>, Vec<String>)> = BTreeMap::new();
+    for route @ Route { method, path, access, self_service, .. } in table().into_iter().chain(page_table()) {
+        let scope = match RoleScope::of(&route) {
+            RoleScope::Account => "",
+            RoleScope::Team => " (team)",
+            RoleScope::AccountAndTeam => " (both)",
+            RoleScope::Anywhere => " (any)",
+        };
         let (methods, own_data) = paths.entry(path).or_insert_with(|| (vec![Vec::new(); 4], Vec::new()));
         match columns.iter().position(|level| *level == access) {
-            Some(column) => methods[column].push(method),
+            Some(column) => methods[column].push(format!("{method}{scope}")),
             None => own_data.push(method.to_owned()),
         }
         if let Some(SelfService::OwnPath(description) | SelfService::CheckedByHandler(description)) =
@@ -256,6 +265,28 @@ fn access_table() -> String {
     page
 }
 
+/// Renders the role that a user has in a team, for each account role and each relation to the team.
+fn team_role_table() -> String {
+    use TeamRole::{Manager, Observer, Responder};
+    let relations = [
+        ("unprotected team", None, Manager),
+        ("team manager", Some(Manager), Observer),
+        ("team responder", Some(Responder), Observer),
+        ("team observer", Some(Observer), Observer),
+        ("non-member, default role `responder`", None, Responder),
+        ("non-member, default role `observer`", None, Observer),
+    ];
+    let headings = relations.map(|(heading, ..)| heading).join(" | ");
+    let mut table = format!("| account role | {headings} |\n|---|{}\n", "---|".repeat(relations.len()));
+    for (name, role) in roles() {
+        let cells = relations.map(|(_, team_role, default_role)| {
+            Principal::of_role(role).access_as(team_role, default_role).role_name()
+        });
+        table += &format!("| `{name}` | {} |\n", cells.join(" | "));
+    }
+    table
+}
+
 #[test]
 fn permissions_reference_is_up_to_date() {
     const BEGIN: &str = "<!-- written by a test from the routes in src/api -->\n";
@@ -264,7 +295,7 @@ fn permissions_reference_is_up_to_date() {
     let page = std::fs::read_to_string(&file).unwrap();
     let (before, rest) = page.split_once(BEGIN).unwrap();
     let (_, after) = rest.split_once(END).unwrap();
-    let fresh = format!("{before}{BEGIN}{}{END}{after}", access_table());
+    let fresh = format!("{before}{BEGIN}{}\n{}{END}{after}", team_role_table(), access_table());
     if std::env::var_os("PD_UPDATE_ACCESS").is_some() {
         std::fs::write(&file, &fresh).unwrap();
     }

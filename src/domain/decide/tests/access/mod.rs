@@ -3,5 +3,6 @@
 mod administrators;
 mod credentials;
 mod offboarding;
+mod protected_teams;
 mod quotas;
 mod sign_in;

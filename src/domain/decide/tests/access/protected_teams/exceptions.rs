@@ -1,0 +1,141 @@
+//! What non-members can still do to a protected team, and the limits of what its members gain.
+
+use super::{OUTSIDER, levels, set_default_role, trigger, update_team, world};
+use crate::command::{IncidentChange, Operation, PolicyChange, StatusChange, UserChange};
+use crate::decide::tests::script_steps::{key_of, rule, service_id};
+use crate::decide::tests::world::{World, hours, key};
+use crate::event::expression::Condition;
+use crate::event::rule::{Rule, RuleScope};
+use crate::id::{IncidentNumber, IntegrationId};
+use crate::on_call::policy::Target;
+use crate::on_call::schedule::changes::NewOverride;
+use crate::service::maintenance::WindowChange;
+use crate::user::Role;
+use crate::user::team::TeamChange;
+use crate::user::team::TeamRole::{Manager, Observer};
+
+const DENIED: &str = "in the protected team `payments`, and you are not a member; ask ann or an admin";
+const FIRST: IncidentNumber = IncidentNumber::new(1);
+
+fn acknowledge() -> Operation {
+    Operation::UpdateIncidents(vec![IncidentChange {
+        status: Some(StatusChange::Acknowledged),
+        ..IncidentChange::of(FIRST)
+    }])
+}
+
+fn assignees(world: &World) -> Vec<&str> {
+    world.state.incidents[&FIRST].assignments.iter().map(|assignment| world.name(assignment.user)).collect()
+}
+
+#[test]
+fn user_who_was_paged_can_act_even_after_the_incident_escalates() {
+    let mut world = world(Observer);
+    trigger(&mut world, key(), "disk");
+    world.rejects(Some("dan"), acknowledge(), DENIED);
+    world.wait_until(hours(0, 1).end);
+    assert_eq!(assignees(&world), ["cid"]);
+    world.accepts(Some("dan"), acknowledge());
+}
+
+#[test]
+fn user_who_is_asked_to_help_can_act() {
+    let mut world = world(Observer);
+    trigger(&mut world, key(), "disk");
+    let request = Operation::RequestResponders {
+        incident: FIRST,
+        message: "help".into(),
+        users: vec![world.user("mal")],
+        policies: Vec::new(),
+    };
+    world.rejects(OUTSIDER, request.clone(), DENIED);
+    world.accepts(Some("ann"), request);
+    world.accepts(OUTSIDER, acknowledge());
+}
+
+#[test]
+fn shared_user_can_take_time_off_and_hand_over_their_own_shifts() {
+    let mut world = world(Observer);
+    let schedule = world.schedule_id("primary");
+    let dan = world.user("dan");
+    let hand_over = |start, end| {
+        let span = hours(start, end);
+        Operation::CreateOverride {
+            schedule,
+            new: NewOverride { user: dan, start: span.start, end: span.end },
+        }
+    };
+    assert_eq!(world.on_call("primary", &[25, 40]), "bob bob");
+    world.rejects(Some("bob"), hand_over(24, 50), DENIED);
+    world.accepts(Some("bob"), hand_over(24, 30));
+    world.accepts(Some("bob"), Operation::GoAway { user: world.user("bob"), span: hours(36, 48) });
+    assert_eq!(world.on_call("primary", &[25, 40]), "dan cid");
+}
+
+#[test]
+fn alert_source_on_another_teams_service_is_not_protected() {
+    let mut world = world(Observer);
+    let (service, id) = world.state.routing_keys[&key_of("inbox")];
+    world.accepts(OUTSIDER, Operation::DeleteIntegration { service, id });
+    trigger(&mut world, key_of("inbox"), "routed");
+    assert_ne!(world.state.incidents[&FIRST].service, world.service);
+}
+
+#[test]
+fn only_an_admin_can_apply_a_global_rule_to_protected_teams() {
+    let mut world = world(Observer);
+    let drop = Rule { include_protected_teams: true, ..rule(&world, "quiet then drop") };
+    let set = Operation::SetRules { scope: RuleScope::Global, rules: vec![drop] };
+    world.rejects(Some("ann"), set.clone(), "this needs the admin role");
+    set_role(&mut world, "mal", Role::Admin);
+    world.accepts(OUTSIDER, set);
+    trigger(&mut world, key(), "disk");
+    assert!(world.state.incidents.is_empty());
+}
+
+#[test]
+fn protecting_a_team_releases_what_a_global_window_holds() {
+    let mut world = world(Manager);
+    let condition = Some(Some(Condition::new("dedup_key == 'disk'")));
+    let window = WindowChange { condition, end: Some(hours(0, 720).end), ..WindowChange::default() };
+    world.accepts(OUTSIDER, Operation::CreateWindow(Box::new(window)));
+    trigger(&mut world, key(), "disk");
+    assert!(assignees(&world).is_empty());
+    set_default_role(&mut world, Observer);
+    assert_eq!(assignees(&world), ["ann"]);
+}
+
+#[test]
+fn another_teams_opsgenie_key_cannot_ping_a_protected_heartbeat() {
+    for (default_role, expected) in [(Manager, true), (Observer, false)] {
+        let state = world(default_role).state;
+        let integration: IntegrationId = state.routing_keys[&key_of("inbox")].1;
+        assert_eq!(state.may_ping(integration, state.heartbeats.values().next().unwrap()), expected);
+    }
+}
+
+#[test]
+fn team_manager_cannot_take_over_other_objects_or_end_the_protection() {
+    let mut world = world(Observer);
+    set_role(&mut world, "ann", Role::LimitedUser);
+    let team = world.team_id("payments");
+    let other = world.schedule_id("other");
+    let policy = world.state.services[&service_id(&world, "infra")].escalation_policy;
+    let page_other = PolicyChange { rules: levels(&[Target::Schedule(other)]), ..PolicyChange::default() };
+    for operation in [
+        update_team(team, TeamChange { schedule: Some((other, true)), ..TeamChange::default() }),
+        update_team(team, TeamChange { policy: Some((policy, true)), ..TeamChange::default() }),
+        Operation::UpdatePolicy { id: world.policy, change: Box::new(page_other) },
+    ] {
+        world.rejects(Some("ann"), operation, "this needs the manager role in the account");
+    }
+    let unprotect = update_team(team, TeamChange { default_role: Some(Manager), ..TeamChange::default() });
+    for operation in [unprotect, Operation::DeleteTeam { id: team }] {
+        world.rejects(Some("ann"), operation, "this needs the admin role");
+    }
+}
+
+fn set_role(world: &mut World, name: &str, role: Role) {
+    let change = Box::new(UserChange { role: Some(role), ..UserChange::default() });
+    world.accepts(None, Operation::UpdateUser { id: world.user(name), change });
+}
