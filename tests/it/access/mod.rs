@@ -9,3 +9,4 @@ mod proxy;
 mod roles;
 mod secrets;
 mod sign_in;
+mod teams;

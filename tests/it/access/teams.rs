@@ -1,0 +1,171 @@
+//! Two teams on one server: protection, notices about outside changes, and each team's own configuration file.
+
+use pd_kit::office::{Office, assert_contains_all, status};
+use pd_kit::rig::screen::Screen;
+
+const DENIED: &str = "in the protected team `payments`, and you are not a member; ask pat or an admin";
+const DROP_CRITICAL: &str = "pd rule add quiet --if \"severity == 'critical'\" --drop";
+
+/// Pat is a responder who manages team payments. Mia is a manager who manages team platform.
+fn office() -> Office {
+    let office = Office::open("");
+    office.add_signed_in_user("pat", "--role responder");
+    office.add_signed_in_user("mia", "--role manager");
+    office.run(
+        "team() {
+            pd team create $1 $2; pd schedule create $1 --weekly $2 --team $1
+            pd policy create $1 schedule/$1 --team $1; pd service create $3 --policy $1
+        }
+        team payments pat checkout; team platform mia network",
+    );
+    office
+}
+
+fn protected_office() -> Office {
+    let office = office();
+    office.run("pd team set payments --default-role observer");
+    office
+}
+
+#[test]
+fn protecting_a_team_first_shows_who_gains_and_loses_permissions() {
+    let office = office();
+    office.run(DROP_CRITICAL);
+    assert_contains_all(
+        &office.run("! as mia pd team set platform --default-role observer"),
+        &["needs the admin role"],
+    );
+    assert_contains_all(
+        &office.run("! pd team set payments --default-role none"),
+        &["`none` is not supported"],
+    );
+    let mut screen =
+        Screen::run_pd(&office.rig, 140, 30, &["team", "set", "payments", "--default-role", "observer"], &[]);
+    screen.wait_for_text("Apply these changes?");
+    assert_contains_all(
+        &screen.text(),
+        &[
+            "pat gains permission to change its configuration",
+            "mia loses permission",
+            "global rule `quiet` no longer applies",
+        ],
+    );
+    assert!(!office.run("pd team show payments").contains("protected"));
+    screen.type_keys("y\r");
+    assert_eq!(screen.exit_code(), Some(0));
+    // A file that does not mention the setting must not end the protection.
+    office.run("echo 'teams = [{ name = \"payments\" }]' | pd apply -f -");
+    assert_contains_all(&office.run("pd team show payments"), &["non-members are at most observers"]);
+}
+
+#[test]
+fn protected_team_is_paged_whatever_another_teams_manager_does() {
+    let mut office = protected_office();
+    office.rig.keep_address();
+    office.rig.restart();
+    for command in [DROP_CRITICAL, "pd maintenance create all --if \"severity == 'critical'\" --for 1d"] {
+        assert_contains_all(
+            &office.run(&format!("as mia {command}")),
+            &["does not apply to protected team payments"],
+        );
+    }
+    office.run("as mia pd trigger 'cards fail' --service checkout --severity critical");
+    office.wait_for_email("pat", "cards fail");
+    for command in [
+        "ack 1",
+        "ack --all --yes",
+        "maintenance create quiet --service checkout --for 30d",
+        "policy set payments --repeat 2",
+        "policy set payments --team platform",
+        "service set checkout --policy platform",
+        "service delete checkout --confirm checkout",
+        "team set payments --add mia",
+    ] {
+        assert_contains_all(&office.run(&format!("! as mia pd {command}")), &[DENIED]);
+    }
+    assert_eq!(status(&office, 1), "triggered");
+    office.run("as pat pd ack 1; as pat pd policy set payments --repeat 2");
+    assert_contains_all(
+        &office.run("! as pat pd policy set platform --repeat 2"),
+        &["team `platform`", "ask mia"],
+    );
+}
+
+#[test]
+fn unprotected_team_hears_about_outside_changes_and_reads_its_audit_log() {
+    let office = office();
+    assert_contains_all(
+        &office.run(&format!("as mia {DROP_CRITICAL}")),
+        &["can drop the alerts of checkout (team payments)"],
+    );
+    office.wait_for_email("pat", "Team payments: mia changed the global event rules");
+    for (command, subject, detail) in [
+        (
+            "maintenance create move --service checkout --for 30d",
+            "mia created maintenance window move",
+            "incidents on checkout page no one",
+        ),
+        (
+            "policy set payments --repeat 2",
+            "mia changed escalation policy payments",
+            "pd audit --team payments",
+        ),
+        ("service delete checkout --confirm checkout", "mia deleted service checkout", "not a member"),
+    ] {
+        office.run(&format!("as mia pd {command}"));
+        office.skip_bundling_window();
+        assert_contains_all(&office.wait_for_email("pat", subject), &[detail]);
+    }
+    office.run("as mia pd policy set platform --repeat 2");
+    office.skip_bundling_window();
+    assert!(
+        office.unread_subjects().iter().all(|subject| !subject.contains("Team ")),
+        "{:?}",
+        office.unread_subjects()
+    );
+}
+
+#[test]
+fn team_manager_applies_and_prunes_only_the_teams_own_file() {
+    let office = protected_office();
+    let file = office.run("as pat pd export --team payments | tee $HOME/payments.toml");
+    assert!(file.contains("checkout") && !file.contains("network") && !file.contains("hidden"), "{file}");
+    office.run_with_exit_code(
+        3,
+        "as pat pd apply -f $HOME/payments.toml --team payments --prune --error-unchanged",
+    );
+    assert_contains_all(&office.run("! as pat pd apply -f $HOME/payments.toml"), &["add `--team payments`"]);
+
+    office.run(
+        "pd service create old --policy payments; pd maintenance create patch --service network --for 1d",
+    );
+    let apply = |text: &str| format!("as pat pd apply -f - --team payments --prune --yes <<< '{text}'");
+    office.run(&apply(r#"
+        escalation_policies = [{ name = "cards", levels = [{ delay = "5m", targets = [{ schedule = "payments" }] }] }]
+        services = [{ name = "checkout", escalation_policy = "cards" }]
+        maintenance_windows = [{ description = "patch", services = ["checkout"], start = "2099-01-01T00:00", end = "2099-01-02T00:00" }]"#));
+    let names = office
+        .run("pd service list --jq '.[].name' | sort | xargs; pd policy list --jq '.[].name' | sort | xargs");
+    assert_eq!(names, "checkout default network pd\ncards default platform\n");
+    assert_contains_all(&office.run("pd maintenance list"), &["network", "checkout"]);
+
+    let before = office.run("pd export");
+    for (text, error) in [
+        (r#"services = [{ name = "network", escalation_policy = "cards" }]"#, "belongs to team `platform`"),
+        (r#"services = [{ name = "checkout", escalation_policy = "default" }]"#, "affects the account"),
+        (r#"teams = [{ name = "platform", members = [] }]"#, "affects team `platform`"),
+        ("event_rules = []", "belongs to the account"),
+    ] {
+        assert_contains_all(&office.run(&format!("! {}", apply(text))), &[error]);
+    }
+    assert_eq!(office.run("pd export"), before);
+}
+
+#[test]
+fn self_monitoring_service_is_never_pruned() {
+    let office = Office::open("");
+    let output =
+        office.run("printf 'services = []\\nescalation_policies = []' | pd apply -f - --prune --yes");
+    assert_contains_all(&output, &["not pruned", "service `pd`, escalation policy `default`"]);
+    assert_eq!(office.run("pd service list --jq '.[].name'"), "pd\n");
+}
