@@ -194,3 +194,25 @@ fn time_off_warns_when_nobody_can_cover() {
     assert!(!office.run("pd away 'Jan 10-12' --user bob --yes 2>&1").contains("everyone is on time off"));
     assert_contains_all(&office.run("pd away 'Jan 11' --user cleo --yes 2>&1"), &["everyone is on time off"]);
 }
+
+#[test]
+fn swapped_turn_is_swapped_again_as_a_whole() {
+    let office = office();
+    office.run(
+        "pd user create eva@example.org
+         pd schedule create desk --weekly eva,bob,cleo,dan --hours 6-18 --at 'monday 06:00' --zone UTC",
+    );
+    let swap = |other: &str| {
+        let output = office.run(&format!("pd override swap desk --user bob --with {other}"));
+        ["bob", other]
+            .map(|name| output.lines().filter(|line| line.starts_with(&format!("  {name} "))).count())
+    };
+    assert_eq!(swap("cleo"), [7, 7]);
+    assert_eq!(swap("dan"), [7, 7]);
+    assert_eq!(swap("eva"), [7, 7]);
+
+    office.run(
+        "for day in 10 12; do pd override create desk --user bob --start \"jan $day 6:00\" --for 12h; done",
+    );
+    assert_eq!(swap("cleo"), [7, 1], "separate overrides are not a turn");
+}

@@ -138,16 +138,36 @@ impl<'a> ResolvedSchedule<'a> {
             return Vec::new();
         };
         let mut spans = vec![self.extended(first).span];
-        if let OnCallSource::Layer(id) = first.on_call.by
-            && let Some(layer) = self.schedule.layer(id)
+        if let Some(layer) = self.layer_under(first)
             && let turn = layer.turn(self.zone_of(layer), first.span.start).0
             && turn != Span::ALWAYS
         {
-            let is_same = |shift: &Shift| (shift.on_call.user, shift.on_call.by) == (user, first.on_call.by);
+            let is_same = |shift: &Shift| {
+                shift.on_call.user == user && self.is_same_assignment(shift.on_call.by, first.on_call.by)
+            };
             spans.extend(self.shifts(turn).into_iter().filter(is_same).map(|shift| shift.span));
         }
         spans.retain(|span| span.end < TIME_MAX);
         merge_spans(spans)
+    }
+
+    /// Returns the layer that a shift comes from, or that it overrides.
+    fn layer_under(&self, shift: Shift) -> Option<&Layer> {
+        self.rotation_shifts(shift.span).into_iter().find_map(|regular| match regular.on_call.by {
+            OnCallSource::Layer(id) => self.schedule.layer(id),
+            OnCallSource::Override(_) => None,
+        })
+    }
+
+    /// Whether two shifts were assigned together. A swap or an accepted cover request hands over a turn as one
+    /// override per shift, all created at the same time. Overrides that were added separately stay separate.
+    fn is_same_assignment(&self, one: OnCallSource, other: OnCallSource) -> bool {
+        let (OnCallSource::Override(one), OnCallSource::Override(other)) = (one, other) else {
+            return one == other;
+        };
+        let created_at =
+            |id| self.schedule.overrides.iter().find(|entry| entry.id == id).map(|entry| entry.created_at);
+        created_at(one) == created_at(other)
     }
 
     /// Returns when the on-call user next changes after `at`, or `None` if the user never changes. If no change is
