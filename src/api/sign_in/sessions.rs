@@ -157,3 +157,25 @@ pub(crate) fn not_joined(view: &View<'_>) -> Vec<Finding> {
     });
     findings.collect()
 }
+
+/// Returns `pd check` findings for users whose teams did not follow their SSO groups.
+pub(crate) fn teams_not_synced(view: &View<'_>) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (id, sign_ins) in &view.state.sign_ins {
+        for problem in sign_ins.team_problems.iter().filter(|problem| !problem.is_fixed(view.state, *id)) {
+            let Some(user) = view.state.users.get(id) else { continue };
+            let summary = format!(
+                "{} has teams that were not synced at their last SSO sign-in; {}",
+                user.name,
+                problem.reason()
+            );
+            findings.push(Finding::at_all_times(
+                WARNING,
+                "user_teams_not_synced",
+                summary,
+                view.reference(*id),
+            ));
+        }
+    }
+    findings
+}

@@ -6,6 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::user::team::TeamRole;
 
+/// The team roles, highest first.
+pub(crate) const ROLES: [TeamRole; 3] = [TeamRole::Manager, TeamRole::Responder, TeamRole::Observer];
+
 /// The groups that make a user a member of one team.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct TeamGroups {
@@ -20,7 +23,7 @@ impl TeamGroups {
         let is_granted = |role: &TeamRole| {
             self.groups.iter().any(|(group, granted)| granted == role && contains_group(groups, group))
         };
-        let role = [TeamRole::Manager, TeamRole::Responder, TeamRole::Observer].into_iter().find(is_granted);
+        let role = ROLES.into_iter().find(is_granted);
         MappedTeam { team: self.team.clone(), role }
     }
 }

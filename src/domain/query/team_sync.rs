@@ -1,11 +1,27 @@
 //! Compares team memberships with those that SSO groups call for.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::access::team_sync::{MappedTeam, SyncProblem};
+use crate::access::team_sync::{MappedTeam, ROLES, SyncProblem};
 use crate::id::{TeamId, UserId};
 use crate::state::State;
 use crate::user::team::{Team, TeamRole};
+
+impl State {
+    /// Returns the memberships that differ from the user's current ones. If a team is mapped both by name and by
+    /// ID, the higher role wins.
+    pub fn team_changes(&self, user: UserId, mut teams: Vec<MappedTeam>) -> Vec<MappedTeam> {
+        teams.sort_by_key(|mapped| {
+            ROLES.iter().position(|role| Some(*role) == mapped.role).unwrap_or(ROLES.len())
+        });
+        let mut seen = BTreeSet::new();
+        teams.retain(|mapped| {
+            mapped.find(self).is_none_or(|team| seen.insert(team.id)) && !mapped.is_in_sync(self, user)
+        });
+        teams
+    }
+}
 
 impl MappedTeam {
     /// Finds the team. An ID takes precedence, so that naming another team after it cannot divert the mapping.

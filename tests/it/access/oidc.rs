@@ -5,12 +5,16 @@ use std::time::Duration;
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_kit::mocks::oidc::{Account, CLIENT_ID, CLIENT_SECRET, Server, Signature};
 use pd_kit::office::{Office, assert_contains_all, signed_in};
+use pd_kit::rig::Rig;
 use pd_kit::rig::browser::{Browser, Page};
 use pd_kit::rig::http::Connection;
 use serde_json::{Value, json};
 
 use super::sign_in::ask_for_code;
+use crate::support::LIMIT;
 
+const TEAMS: &str =
+    "[oidc.teams.Payments]\nmanager = ['pay-leads']\nresponder = ['pay']\nobserver = ['finance']";
 const ROLES: &str = "[oidc.roles]\nadmin = ['leads']\nuser = ['ops']";
 
 struct Company {
@@ -50,6 +54,22 @@ impl Company {
         let page = browser.follow(&page, "Sign in with Work");
         assert_eq!(browser.cookies.contains_key("pd"), page.status == 200, "{}", page.text());
         page
+    }
+
+    /// Returns Bob's role in a team, or an empty string if he is not a member.
+    fn team_role(&self, team: &str) -> String {
+        let id = self.office.run(&format!("pd team show {team} --jq .id"));
+        let members = self.office.rig.list(&format!("/teams/{}/members", id.trim()), "members");
+        let bob = members.iter().find(|member| member["user"]["summary"] == "Bob");
+        bob.map_or("", |member| member["role"].as_str().unwrap()).to_owned()
+    }
+
+    fn sign_in_with_groups(&self, groups: &[&str]) {
+        self.sign_in(bob(&json!({"groups": groups}))).shows(200, &["Bob"]);
+    }
+
+    fn wait_for_log(&self, text: &str) {
+        self.office.rig.wait_until(text, LIMIT, || self.office.rig.output().contains(text));
     }
 
     fn role(&self, name: &str) -> String {
@@ -269,4 +289,78 @@ fn user_can_unlink_sso_account_after_being_notified_of_link() {
         &company.office.run_with_exit_code(1, "pd user unlink bob"),
         &["no linked SSO account"],
     );
+}
+
+#[test]
+fn mapped_teams_follow_groups_at_each_sign_in() {
+    let company = Company::new("", &format!("{ROLES}\n{TEAMS}"));
+    company.office.run("pd team create payments me; pd team create search bob");
+    for (groups, role) in [
+        (&["ops", "finance", "/pay-leads", "pay"][..], "manager"),
+        (&["ops", "finance"], "observer"),
+        (&["ops"], ""),
+        (&["ops", "pay"], "responder"),
+    ] {
+        company.sign_in_with_groups(groups);
+        assert_eq!(company.team_role("payments"), role, "{groups:?}");
+    }
+    company.sign_in(bob(&json!({"groups": []}))).shows(403, &["none of the groups"]);
+    assert_eq!(company.team_role("payments"), "");
+    assert_eq!(company.team_role("search"), "manager");
+    let audit = company.office.run("pd audit");
+    assert_eq!(audit.lines().filter(|line| line.contains("payments")).count(), 6, "{audit}");
+}
+
+#[test]
+fn team_sync_problems_are_reported_and_stop_neither_sign_in_nor_pages() {
+    let company = Company::new("", &format!("{TEAMS}\n[oidc.teams.gone]\nmanager = 'old'"));
+    let office = &company.office;
+    office.run(
+        "pd team create payments bob; pd policy create pay payments; pd service create shop --policy pay",
+    );
+    let assert_reported = |text: &str| {
+        company.wait_for_log(text);
+        assert_contains_all(&office.run("pd check || true"), &[text]);
+    };
+    for claims in [json!({}), json!({"groups": [], "_claim_names": {"groups": "src1"}})] {
+        company.sign_in(bob(&claims)).shows(200, &["Bob"]);
+        assert_eq!(company.team_role("payments"), "manager");
+        assert_reported("the groups claim was missing or truncated");
+    }
+    for groups in [&["old"][..], &["old", "finance"]] {
+        company.sign_in_with_groups(groups);
+        assert_eq!(company.team_role("payments"), "responder");
+        assert_reported("team `gone` was not found");
+        assert_reported("kept as a responder in team `payments`");
+    }
+    office.trigger("shop", "checkout is down");
+    office.wait_for_email("bob", "checkout is down");
+
+    office.run("pd team create gone bob; pd user invite cleo@example.org --team payments");
+    assert!(!office.run("pd check || true").contains("`gone`"));
+    company.sign_in_with_groups(&[]);
+    assert_eq!([company.team_role("payments"), company.team_role("gone")], ["", ""]);
+    assert!(!office.run("pd check || true").contains("SSO"));
+}
+
+#[test]
+fn full_team_is_skipped_and_other_teams_are_synced() {
+    let company = Company::new("", &format!("{TEAMS}\n[oidc.teams.search]\nresponder = 'pay'"));
+    company.office.run(
+        "{ echo Email,Team; seq -f 'user%g@example.org,payments' 100; } > ~/people.csv
+         pd import people ~/people.csv --yes; pd policy create pay payments; pd team create search me",
+    );
+    company.sign_in_with_groups(&["pay"]);
+    assert_eq!([company.team_role("payments"), company.team_role("search")], ["", "responder"]);
+    company.wait_for_log("people at once");
+}
+
+#[test]
+fn ambiguous_team_mapping_is_rejected_at_startup() {
+    let mut rig = Rig::prepare(&format!(
+        "public_url = 'http://127.0.0.1'\n[oidc]\nissuer = 'http://127.0.0.1'\nclient_id = 'pd'\n{TEAMS}\n\
+         [oidc.teams.payments]\nmanagers = ['pay']"
+    ));
+    rig.try_up().unwrap_err();
+    assert_contains_all(&rig.output(), &["`managers`", "has no groups", "is mapped twice"]);
 }

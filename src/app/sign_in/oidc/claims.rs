@@ -178,9 +178,14 @@ impl Claims {
     /// Whether required claims are missing and must be fetched from the userinfo endpoint. The authorization code
     /// flow allows a provider to leave them out of the ID token.
     pub(super) fn needs_user_info(&self, settings: &Settings) -> bool {
-        let has_groups =
-            self.groups(settings).is_some() || self.elsewhere.contains_key(&settings.groups_claim);
-        self.email.is_none() || (!settings.roles.is_empty() && !has_groups)
+        self.email.is_none() || (!settings.roles.is_empty() && self.lacks_groups(settings))
+    }
+
+    /// Whether groups are mapped, but the claims neither list them nor say that there are too many.
+    pub(super) fn lacks_groups(&self, settings: &Settings) -> bool {
+        settings.uses_groups()
+            && self.groups(settings).is_none()
+            && !self.elsewhere.contains_key(&settings.groups_claim)
     }
 
     /// Fills in missing claims from the userinfo response.
@@ -242,6 +247,15 @@ impl Claims {
         })
     }
 
+    /// Returns all of the user's groups, or `None` if the claim is missing or truncated. A missing claim does not
+    /// count as empty here, because one mistake at the provider would then remove everyone from their teams.
+    pub(super) fn all_groups(&self, settings: &Settings) -> Option<Vec<String>> {
+        if self.elsewhere.contains_key(&settings.groups_claim) {
+            return None;
+        }
+        Some(self.groups(settings)?.all().to_vec())
+    }
+
     /// Looks up the groups claim by its full name, or else as a dotted path such as `realm_access.roles`.
     fn groups(&self, settings: &Settings) -> Option<OneOrMany> {
         let mut path = settings.groups_claim.split('.');
@@ -299,6 +313,7 @@ mod tests {
                 trust_email: false,
                 domain: None,
                 roles: vec![("ops".to_owned(), Role::User)],
+                teams: Vec::new(),
             };
             let mut token = json!({"sub": "1", "iss": settings.issuer, "aud": "pd", "nonce": "n", "iat": 1000, "exp": 2000});
             for (name, value) in changes {

@@ -6,6 +6,7 @@
 mod claims;
 mod provider;
 mod settings;
+mod teams;
 
 use std::time::Duration;
 
@@ -185,10 +186,16 @@ async fn sign_in(
     }
     let _permit = browser.app.command_permit()?;
     let identity = claims.identity(settings);
+    let groups = claims.all_groups(settings);
     let role = match claims.role(settings) {
         Ok(role) => role,
         Err(no_group) => {
             demote(&browser.api.deps, &identity).await;
+            // Team roles grant permissions too, so they must follow the groups even if the sign-in is denied.
+            let linked_user = identity.linked_user(&browser.api.deps.incidents.borrow());
+            if let Some(user) = linked_user {
+                teams::sync(&browser.api.deps, &settings.teams, user, groups.as_deref()).await;
+            }
             return Err(SignInError::Denied(no_group));
         }
     };
@@ -203,7 +210,9 @@ async fn sign_in(
         session: browser.new_session(&session_secret),
         authenticated_at: claims.authenticated_at(),
     };
-    browser.app.start_session(None, Operation::SignInByProvider(Box::new(provider_sign_in))).await?;
+    let user =
+        browser.app.start_session(None, Operation::SignInByProvider(Box::new(provider_sign_in))).await?;
+    teams::sync(&browser.api.deps, &settings.teams, user, groups.as_deref()).await;
     Ok(browser.finish_sign_in(&session_secret, if attempt.connect { PROFILE_PAGE } else { &attempt.next }))
 }
 
@@ -247,9 +256,9 @@ async fn verified_claims(
         .map_err(SignInError::Denied)?;
     let user_info = if claims.needs_user_info(settings) {
         provider.user_info(&tokens).await?
-    } else if claims.lacks_email_verified(settings) {
-        // Only a first sign-in needs `email_verified`, so ignore a failed request instead of locking out users
-        // whose accounts are already linked.
+    } else if claims.lacks_email_verified(settings) || claims.lacks_groups(settings) {
+        // Only a first sign-in needs `email_verified`, and teams can be synced next time. So ignore a failed request
+        // instead of locking out users whose accounts are already linked.
         provider.user_info(&tokens).await.unwrap_or_default()
     } else {
         None

@@ -69,7 +69,7 @@ impl Metadata {
         // Request the `groups` scope only if the provider advertises it. Dex and Okta send no groups without it,
         // but other providers reject unknown scopes.
         let is_supported = self.scopes_supported.iter().flatten().any(|scope| scope == "groups");
-        if is_supported && !settings.roles.is_empty() && !scopes.contains(&"groups") {
+        if is_supported && settings.uses_groups() && !scopes.contains(&"groups") {
             scopes.push("groups");
         }
         scopes

@@ -1,9 +1,13 @@
 //! The `[oidc]` section of the server's configuration.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use pd_base::config::{Section, non_empty, path};
+use pd_domain::access::team_sync::{TeamGroups, contains_group};
+use pd_domain::object::fold_name;
 use pd_domain::user::Role;
+use pd_domain::user::team::TeamRole;
 use url::{Host, Url};
 
 pub(super) const GOOGLE: &str = "https://accounts.google.com";
@@ -14,6 +18,8 @@ const ROLES: [(&str, Role); 4] = [
     ("limited_user", Role::LimitedUser),
     ("observer", Role::Observer),
 ];
+const TEAM_ROLES: [(&str, TeamRole); 3] =
+    [("manager", TeamRole::Manager), ("responder", TeamRole::Responder), ("observer", TeamRole::Observer)];
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Settings {
@@ -32,6 +38,8 @@ pub struct Settings {
     pub domain: Option<String>,
     /// Maps groups to roles, most privileged first. If empty, roles are managed in `pd`.
     pub roles: Vec<(String, Role)>,
+    /// The teams whose members follow groups. Other teams are managed in `pd`.
+    pub teams: Vec<TeamGroups>,
 }
 
 impl Settings {
@@ -54,6 +62,7 @@ impl Settings {
             roles.extend(groups.texts(key, non_empty).into_iter().flatten().map(|group| (group, role)));
         }
         groups.finish();
+        let teams = read_teams(section);
         section.finish();
         if section.is_present()
             && !(section.has("issuer") && section.has("client_id") && public_url.is_some())
@@ -82,17 +91,46 @@ impl Settings {
             trust_email,
             domain,
             roles,
+            teams,
         })
     }
 
-    /// Returns the most privileged role that these groups map to. Leading slashes are ignored, because Keycloak
-    /// sends groups as paths such as `/ops`.
+    /// Returns the most privileged role that these groups map to.
     pub(super) fn role_of(&self, groups: &[String]) -> Option<Role> {
-        let is_member = |configured: &str| {
-            groups.iter().any(|group| group.trim_start_matches('/') == configured.trim_start_matches('/'))
-        };
-        self.roles.iter().find(|(group, _)| is_member(group)).map(|(_, role)| *role)
+        self.roles.iter().find(|(group, _)| contains_group(groups, group)).map(|(_, role)| *role)
     }
+
+    pub(super) fn uses_groups(&self) -> bool {
+        !self.roles.is_empty() || !self.teams.is_empty()
+    }
+}
+
+fn read_teams(oidc: &mut Section<'_, '_>) -> Vec<TeamGroups> {
+    let mut teams = Vec::new();
+    let mut names = BTreeSet::new();
+    for (name, mut section) in oidc.named("teams") {
+        let mut groups = Vec::new();
+        for (key, role) in TEAM_ROLES {
+            groups.extend(section.texts(key, non_empty).into_iter().flatten().map(|group| (group, role)));
+        }
+        section.finish();
+        if section.is_present() && groups.is_empty() {
+            oidc.report_key(
+                "teams",
+                format!("team `{name}` has no groups, so signing in would remove its members"),
+                "list groups under `manager`, `responder` or `observer`, or remove the table",
+            );
+        }
+        if !names.insert(fold_name(&name)) {
+            oidc.report_key(
+                "teams",
+                format!("team `{name}` is mapped twice"),
+                "team names ignore case; merge the two tables",
+            );
+        }
+        teams.push(TeamGroups { team: name.into(), groups });
+    }
+    teams
 }
 
 /// Whether it is safe to send secrets to this URL. It must use HTTPS or point to a loopback address.
