@@ -8,7 +8,7 @@ use pd_base::address;
 use pd_domain::command::{NewUser, Operation, UserChange};
 use pd_domain::id::UserId;
 use pd_domain::object::sealed::{Sealed, SealedKey};
-use pd_domain::user::{Role, User};
+use pd_domain::user::User;
 use pd_wire::endpoints;
 use pd_wire::rest::compat::License;
 use pd_wire::rest::envelope::One;
@@ -34,6 +34,9 @@ pub(crate) fn routes() -> Routes {
         .add(endpoints::UPDATE_USER, update::<User>)
         .add(endpoints::DELETE_USER, delete::<User>)
         .add(endpoints::GET_USER_LICENSE, license)
+        .add(endpoints::GET_DEFAULT_USER_ROLE, default_role)
+        .add(endpoints::SET_DEFAULT_USER_ROLE, set_default_role)
+        .add(endpoints::RESET_DEFAULT_USER_ROLE, reset_default_role)
 }
 
 impl Resource for User {
@@ -82,7 +85,7 @@ impl Editable for User {
                 name: body.name.ok_or_else(|| missing("name"))?.into(),
                 email: sealed(deps, &key, &email)?,
                 key,
-                role: role.unwrap_or(Role::User),
+                role: role.unwrap_or(cx.state.default_user_role()),
                 time_zone: time_zone(body.time_zone.as_deref().unwrap_or("UTC"))?,
                 job_title: body.job_title.flatten().map(Into::into),
                 description: body.description.flatten().map(Into::into),
@@ -125,6 +128,24 @@ async fn me(cx: RequestContext) -> Result<Response, Error> {
 async fn license(cx: RequestContext, id: String) -> ApiResult<One<License>> {
     cx.object::<User>(&id)?;
     Ok(One(crate::compat::license(&cx, None)?))
+}
+
+async fn default_role(cx: RequestContext) -> ApiResult<One<wire::DefaultUserRole>> {
+    let role = crate::view::role(cx.state.default_user_role()).into();
+    Ok(One(wire::DefaultUserRole { role, is_set: cx.state.chosen_user_role().is_some() }))
+}
+
+async fn set_default_role(
+    mut cx: RequestContext,
+    One(update): One<wire::DefaultUserRoleUpdate>,
+) -> ApiResult<One<wire::DefaultUserRole>> {
+    cx.submit(Operation::SetDefaultUserRole { role: Some(role_of(update.role)) }, None).await?;
+    default_role(cx).await
+}
+
+async fn reset_default_role(mut cx: RequestContext) -> ApiResult<()> {
+    cx.submit(Operation::SetDefaultUserRole { role: None }, None).await?;
+    Ok(())
 }
 
 impl RequestContext {

@@ -87,7 +87,10 @@ async fn invite(cx: RequestContext, id: String) -> ApiResult<One<SignInCode>> {
 /// user would let the manager sign in to that user's account.
 async fn invite_new(mut cx: RequestContext, One(new): One<UserUpdate>) -> ApiResult<One<Invitation>> {
     let can_email = cx.deps().settings.channels.contains(&Channel::Email);
-    let new = UserUpdate { role: new.role.or(Some(Role::LimitedUser)), ..new };
+    // The account's default applies only if the caller could also grant that role explicitly.
+    let chosen_role = cx.state.chosen_user_role().filter(|role| role.access() < cx.access());
+    let default_role = chosen_role.map_or(Role::LimitedUser, crate::view::role);
+    let new = UserUpdate { role: new.role.or(Some(default_role)), ..new };
     if cx.access() < Administer {
         // An API token must not be able to create an account, because the account could outlive the token.
         if cx.token.session.is_none() {

@@ -18,7 +18,7 @@ use pd_commands::error::{CliError, Exit};
 use pd_commands::on_call::schedule::create::new_layer;
 use pd_commands::on_call::team;
 use pd_commands::on_call::user::create::{add_high_urgency_methods, new_user};
-use pd_commands::on_call::user::{contact, invite};
+use pd_commands::on_call::user::{contact, default_role, invite};
 use pd_commands::output::escape;
 use pd_commands::session::Session;
 use pd_commands::time_args::{self, WallClock};
@@ -93,6 +93,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         session.out.note(&format!("server: {url}"));
     }
     session.out.note(&summary::describe(&plan));
+    default_role::note(session, &default_role::current(&client).await?);
     session.out.note(
         "events with severity info (such as Opsgenie P5) are low urgency, and new users get those by email only; \
          all other events are high urgency",

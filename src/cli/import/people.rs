@@ -5,11 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use pd_base::address;
 use pd_base::config::nearest;
 use pd_base::text::count_of;
+use pd_commands::arguments::role_label;
 use pd_commands::configuration::apply::{self, Files};
 use pd_commands::configuration::export;
 use pd_commands::error::{CliError, Exit};
 use pd_commands::on_call::effect::Consent;
 use pd_commands::on_call::user::create::{add_high_urgency_methods, add_notification_rule, new_user};
+use pd_commands::on_call::user::default_role;
 use pd_commands::output::escape;
 use pd_commands::session::Session;
 use pd_commands::time_args::ZoneArgs;
@@ -48,6 +50,7 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let client = session.client().await?;
     let now = session.now();
     let current = export::current(&client).await?;
+    let default_role = default_role::current(&client).await?;
     let options = people::Options {
         table: args.source.table_options(),
         country_code: args.country_code,
@@ -64,7 +67,8 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let dry_run = || Apply { dry_run: true, ..Apply::default() };
 
     let mut notes = Vec::new();
-    let mut configuration = merge(current.clone(), &parsed.people, clock.zone_name()?, &mut notes)?;
+    let mut configuration =
+        merge(current.clone(), &parsed.people, clock.zone_name()?, &default_role, &mut notes)?;
     let mut plan = submit(&configuration, dry_run()).await?;
     // An outdated spreadsheet must not restore access for someone who has since been offboarded.
     let skipped = std::mem::take(&mut plan.former_users);
@@ -73,13 +77,17 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
             .people
             .retain(|person| skipped.iter().all(|former| !former.eq_ignore_ascii_case(&person.email)));
         notes = skipped.iter().map(|email| explain_skipped(email)).collect();
-        configuration = merge(current, &parsed.people, clock.zone_name()?, &mut notes)?;
+        configuration = merge(current, &parsed.people, clock.zone_name()?, &default_role, &mut notes)?;
         plan = submit(&configuration, dry_run()).await?;
     }
     print_notes(session, &notes);
     apply::show_notes(session, &plan);
+    if configuration.users.iter().flatten().any(|user| user.role.is_none()) {
+        default_role::note(session, &default_role);
+    }
 
-    let described_plan = format!("{}{}", describe_users(&configuration, &plan), apply::describe_plan(&plan));
+    let described_plan =
+        format!("{}{}", describe_users(&configuration, &plan, &default_role), apply::describe_plan(&plan));
     let summary = |plan: &Plan, dry_run| match skipped.len() {
         0 => apply::summarize_plan(plan, dry_run),
         count if plan.changes.is_empty() => {
@@ -111,17 +119,15 @@ fn explain_skipped(email: &str) -> String {
 }
 
 /// Describes the resulting state of each user who will be created or changed.
-fn describe_users(configuration: &Configuration, plan: &Plan) -> String {
+fn describe_users(configuration: &Configuration, plan: &Plan, default_role: &str) -> String {
     let changed: BTreeSet<String> = plan.changes.iter().map(|change| change.name.to_lowercase()).collect();
     let mut text = String::new();
     for user in
         configuration.users.iter().flatten().filter(|user| changed.contains(&user.email.to_lowercase()))
     {
         let role = match user.role.as_deref() {
-            None => "manager (default)",
-            Some("user") => "manager",
-            Some("limited_user") => "responder",
-            Some(other) => other,
+            None => format!("{} (default)", role_label(default_role)),
+            Some(role) => role_label(role).to_owned(),
         };
         let zone = user.time_zone.as_deref().unwrap_or("UTC");
         let methods = user.contact_methods.iter().flatten().map(|method| match method.country_code {
@@ -148,6 +154,7 @@ fn merge(
     current: Configuration,
     people: &[Person],
     default_zone: &str,
+    default_role: &str,
     notes: &mut Vec<String>,
 ) -> anyhow::Result<Configuration> {
     let mut known_users: BTreeMap<String, User> =
@@ -184,7 +191,8 @@ fn merge(
             match members.iter_mut().find(|member| member.user == user.email) {
                 Some(member) => member.role = role.clone().or(member.role.take()),
                 None => {
-                    let role = role.clone().unwrap_or_else(|| team_role(user.role.as_deref()).to_owned());
+                    let account_role = user.role.as_deref().unwrap_or(default_role);
+                    let role = role.clone().unwrap_or_else(|| team_role(account_role).to_owned());
                     members.push(Member { user: user.email.clone(), role: Some(role) });
                 }
             }
@@ -225,11 +233,11 @@ fn check_namesake(
 }
 
 /// Returns a team role that grants no more permissions than the given account role.
-fn team_role(role: Option<&str>) -> &'static str {
+fn team_role(role: &str) -> &'static str {
     match role {
-        None | Some("owner" | "admin" | "user") => "manager",
-        Some("limited_user") => "responder",
-        Some(_) => "observer",
+        "owner" | "admin" | "user" => "manager",
+        "limited_user" => "responder",
+        _ => "observer",
     }
 }
 

@@ -3,6 +3,7 @@
 pub mod contact;
 mod contact_rules;
 pub mod create;
+pub mod default_role;
 pub mod invite;
 pub mod last_resort;
 mod offboard;
@@ -78,6 +79,7 @@ enum Command {
     Verify(contact::Verify),
     Card(contact::Card),
     LastResort(last_resort::Args),
+    DefaultRole(default_role::Args),
 }
 
 const COLUMNS: [Column<User>; 7] = [
@@ -114,6 +116,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         Command::Test(args) => contact::test(session, args).await,
         Command::Verify(args) => contact::verify(session, args).await,
         Command::Card(args) => contact::card(session, args).await,
+        Command::DefaultRole(args) => default_role::run(session, args).await,
         Command::LastResort(args) => last_resort::run(session, args).await,
     }
 }

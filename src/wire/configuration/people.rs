@@ -15,7 +15,7 @@ pub struct User {
     /// The user's display name.
     pub name: String,
     /// The role that determines the user's permissions. `manager` is the same as `user`, and `responder` is the same
-    /// as `limited_user`. Default: unchanged, or `user` for a new user.
+    /// as `limited_user`. Default: unchanged, or the account's default role (initially `user`) for a new user.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<String>,
     /// An IANA time zone, such as `Europe/Berlin`. Default: unchanged, or `UTC` for a new user.

@@ -14,7 +14,9 @@ use crate::rest::preferences::Preferences;
 use crate::rest::shifts::{Offboarding, OffboardingRequest};
 use crate::rest::sign_in::{Invitation, Revocation, Session, SignInCode, TerminalLogin, TerminalRequest};
 use crate::rest::token::{Token, TokenCreate};
-use crate::rest::user::{LastResort, LastResortUpdate, User, UserUpdate};
+use crate::rest::user::{
+    DefaultUserRole, DefaultUserRoleUpdate, LastResort, LastResortUpdate, User, UserUpdate,
+};
 
 const OWN_PROFILE: SelfService =
     SelfService::OwnPath("the caller's own profile, except role and email address");
@@ -43,6 +45,12 @@ pub static GET_LAST_RESORT: Endpoint<(), (), One<LastResort>> =
     extension("GET /last_resort", Observe, "Get the last resort");
 pub static SET_LAST_RESORT: Endpoint<(), One<LastResortUpdate>, One<LastResort>> =
     extension("PUT /last_resort", Administer, "Set the last resort");
+pub static GET_DEFAULT_USER_ROLE: Endpoint<(), (), One<DefaultUserRole>> =
+    extension("GET /default_user_role", Observe, "Get the default role for new users");
+pub static SET_DEFAULT_USER_ROLE: Endpoint<(), One<DefaultUserRoleUpdate>, One<DefaultUserRole>> =
+    extension("PUT /default_user_role", Administer, "Set the default role for new users");
+pub static RESET_DEFAULT_USER_ROLE: Endpoint<(), (), ()> =
+    extension("DELETE /default_user_role", Administer, "Reset the default role for new users");
 
 pub static LIST_CONTACT_METHODS: Endpoint<Id, (), Many<ContactMethod>> =
     standard("GET /users/{id}/contact_methods", Observe, "List contact methods");

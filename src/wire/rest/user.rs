@@ -100,3 +100,21 @@ pub struct LastResortUpdate {
 
 named! { LastResort: "last_resort", "last_resorts"; }
 named! { LastResortUpdate: "last_resort", "last_resorts"; }
+
+/// The role of users who are created without one. A `pd` extension.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct DefaultUserRole {
+    pub role: OrUnknown<Role>,
+    /// Whether an admin has chosen the role. If not, it is `user`, and `POST /invitations` uses `limited_user`.
+    pub is_set: bool,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct DefaultUserRoleUpdate {
+    /// Any role except `owner` and `admin`.
+    pub role: Role,
+}
+
+named! { DefaultUserRole: "default_user_role", "default_user_roles"; }
+named! { DefaultUserRoleUpdate: "default_user_role", "default_user_roles"; }

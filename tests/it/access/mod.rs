@@ -2,6 +2,7 @@
 
 mod admin;
 mod credentials;
+mod default_role;
 mod oidc;
 mod privacy;
 mod private_data;

@@ -361,6 +361,6 @@ fn ambiguous_team_mapping_is_rejected_at_startup() {
         "public_url = 'http://127.0.0.1'\n[oidc]\nissuer = 'http://127.0.0.1'\nclient_id = 'pd'\n{TEAMS}\n\
          [oidc.teams.payments]\nmanagers = ['pay']"
     ));
-    rig.try_up().unwrap_err();
-    assert_contains_all(&rig.output(), &["`managers`", "has no groups", "is mapped twice"]);
+    let error = rig.try_up().unwrap_err();
+    assert_contains_all(&error, &["`managers`", "has no groups", "is mapped twice"]);
 }

@@ -127,7 +127,7 @@ fn create_commands_report_in_one_form() {
     let ended = format!("ended maintenance window move ({}) from", id("maintenance", "move"));
     assert_contains_all(&office.run("pd maintenance end move"), &[&ended]);
     for (kind, label, name, options) in [
-        ("user", "user", "eve@example.org", ""),
+        ("user", "user", "eve@example.org", "--role manager"),
         ("schedule", "schedule", "nights", "--weekly bob"),
         ("policy", "escalation policy", "late", "nights"),
     ] {

@@ -93,6 +93,7 @@ user rule add {me|bob} second --after {5m|9000d}
 user rule remove {me|bob} second --after 5m --yes
 user contact remove {me|bob} second --yes
 user last-resort {carol|idle}
+user default-role {responder|--reset}
 user revoke bob
 user unlink bob
 user offboard {leaver|nobody} --yes

@@ -70,7 +70,7 @@ fn manager_can_create_schedules_but_not_users() {
     let rig = start();
     let as_bob = format!(
         "export PD_TOKEN={}",
-        run(&rig, &format!("{USERS} > /dev/null; pd key create own --user bob -q"))
+        run(&rig, &format!("{USERS} > /dev/null 2>&1; pd key create own --user bob -q"))
     );
     run(
         &rig,
@@ -165,6 +165,7 @@ fn setup_enables_alert_grouping_as_described_in_its_plan() {
         &output,
         &[
             "rotates weekly",
+            "new users get the manager role by default",
             "if nobody acknowledges within 15m",
             "one incident",
             "warning: Bob cannot be reached yet",

@@ -4,6 +4,7 @@ use pd_base::address;
 use pd_base::kind::Kind;
 use pd_wire::configuration::{Configuration, ContactMethod, DurationValue, NotificationRule, User};
 
+use super::default_role;
 use crate::configuration::apply;
 use crate::dry_run::DryRun;
 use crate::error::Exit;
@@ -34,7 +35,7 @@ pub(super) struct Create {
     /// URL of the ntfy topic
     #[arg(long, value_name = "URL")]
     ntfy: Option<String>,
-    /// Role: owner, admin, manager, responder, observer [default: manager]
+    /// Role: owner, admin, manager, responder, observer [default: see `pd user default-role`]
     #[arg(long, value_parser = arguments::any_role())]
     role: Option<String>,
     #[command(flatten)]
@@ -50,9 +51,15 @@ pub(super) async fn run(session: &mut Session, args: Create) -> anyhow::Result<E
     add_high_urgency_methods(&mut user, args.phone.as_deref(), args.ntfy.as_deref());
     let client = session.client().await?;
     lookup::check_new(&client, Kind::User, &user.email).await?;
+    let implied_role = if user.role.is_none() { Some(default_role::current(&client).await?) } else { None };
     let email = user.email.clone();
     let configuration = Configuration { users: Some(vec![user]), ..Configuration::default() };
-    apply::create_object(session, &client, Kind::User, &email, configuration, args.dry.is_set()).await
+    let exit =
+        apply::create_object(session, &client, Kind::User, &email, configuration, args.dry.is_set()).await?;
+    if let Some(role) = implied_role {
+        default_role::note(session, &role);
+    }
+    Ok(exit)
 }
 
 /// Creates a user from an address such as `ann@example.org` or `Ann <ann@example.org>`.

@@ -10,6 +10,7 @@ use qrcodegen::{QrCode, QrCodeEcc};
 use serde_json::{Value, json};
 
 use super::create::new_user;
+use super::default_role;
 use crate::configuration::{apply, export};
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
@@ -39,7 +40,7 @@ pub(super) struct Invite {
     /// Name for a new user [default: derived from the email address]
     #[arg(long)]
     name: Option<String>,
-    /// Role for new users: admin, manager, responder, observer [default: manager]
+    /// Role for new users: admin, manager, responder, observer [default: see `pd user default-role`]
     #[arg(long, value_parser = arguments::any_role())]
     role: Option<String>,
     /// Team to add the user to (repeatable)
@@ -68,11 +69,15 @@ pub(super) struct Login {
 pub(super) async fn invite(session: &mut Session, args: Invite) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let (emails, config) = plan_invitations(session, &client, &args).await?;
+    let uses_default_role = config.users.is_some() && args.role.is_none();
     if config != Configuration::default() {
         for change in apply::apply_quietly(&client, config, args.dry.is_set()).await?.changes {
             let sign = if change.action == "create" { "+" } else { "~" };
             session.out.note(&escape(&format!("{sign} {} {}", change.kind, change.name)));
         }
+    }
+    if uses_default_role {
+        default_role::note(session, &default_role::current(&client).await?);
     }
     let planned = one_or_list(emails.iter().map(|email| json!({"email": email})).collect());
     let description = format!("invite {}", escape(&emails.join(", ")));
