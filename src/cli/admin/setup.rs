@@ -3,6 +3,7 @@
 mod ask;
 mod first_user;
 mod machine;
+mod protection;
 mod server_settings;
 mod summary;
 
@@ -30,6 +31,7 @@ use pd_wire::endpoints;
 
 use self::ask::ask;
 use self::first_user::FirstUser;
+use self::protection::Protection;
 use self::server_settings::ServerSettings;
 use crate::admin::serve::InstallationArgs;
 
@@ -54,6 +56,9 @@ const CERTIFICATE_TIMEOUT: Duration = Duration::from_secs(60);
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = "Examples:\n  $ pd setup\n  $ pd setup --dry-run")]
 pub(crate) struct Args {
+    /// Protect the team by limiting non-members to this role; manager leaves it unprotected
+    #[arg(long, value_name = "ROLE", value_parser = ["manager", "responder", "observer"])]
+    team_default_role: Option<String>,
     #[command(flatten)]
     place: InstallationArgs,
     #[command(flatten)]
@@ -69,12 +74,13 @@ struct Answers {
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     if args.dry.is_set() && !session.has_target() {
-        return plan_without_server(session);
+        return plan_without_server(session, args.team_default_role);
     }
     machine::sign_in(session, &args.place)?;
     let client = session.client().await?;
     let existing = export::current(&client).await?;
     let Answers { plan, person, service } = ask_questions(session, &existing)?;
+    let protection = Protection::choose(session, &plan, args.team_default_role)?;
     let file = machine::config_file(&args.place, &client);
     let mut settings = file.map(|file| ServerSettings::ask(session, file, &person)).transpose()?;
     let first_user = FirstUser::find(&client, &existing, &person).await?;
@@ -93,6 +99,7 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         session.out.note(&format!("server: {url}"));
     }
     session.out.note(&summary::describe(&plan));
+    session.out.note(&protection.describe());
     default_role::note(session, &default_role::current(&client).await?);
     session.out.note(
         "events with severity info (such as Opsgenie P5) are low urgency, and new users get those by email only; \
@@ -138,6 +145,8 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     let teammates: Vec<_> = emails.filter(|email| *email != person.email && is_new(email)).collect();
     create_team(session, &client, plan, first_user, &person).await?;
     let client = session.client().await?;
+    // Setup cannot be repeated for this team, so finish it before reporting a failure to protect the team.
+    let protected = protection.apply(session, &client).await;
     let user = person.email;
     remember_routing_key(session, &client, &service).await?;
     session.out.note(&escape(&format!(
@@ -160,15 +169,17 @@ pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     session.out.note(
         "run `pd check` to see who cannot be reached yet, and `pd user contact add` to add contact methods",
     );
-    Ok(test_exit)
+    protected.map(|()| test_exit)
 }
 
 /// Shows the plan for a dry run without contacting a server. Reading the server's configuration would require a
 /// token, and a dry run must not create one.
-fn plan_without_server(session: &mut Session) -> anyhow::Result<Exit> {
+fn plan_without_server(session: &mut Session, team_role: Option<String>) -> anyhow::Result<Exit> {
     let Answers { plan, .. } = ask_questions(session, &Configuration::default())?;
+    let protection = Protection::choose(session, &plan, team_role)?;
     apply::print_configuration(session, &plan)?;
     session.out.note(&summary::describe(&plan));
+    session.out.note(&protection.describe());
     session
         .out
         .note("you are not signed in, so this plan was not checked against a server; no changes were made");

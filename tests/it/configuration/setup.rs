@@ -126,6 +126,7 @@ fn interactive_setup_delivers_test_notification() {
         ("8. How", "10m"),
         ("9. What", "shop"),
         ("10. Where", "Prometheus"),
+        ("Protect the team", ""),
         ("Apply this plan?", "y"),
         ("Invite bob@example.org now?", "y"),
     ] {
@@ -133,6 +134,7 @@ fn interactive_setup_delivers_test_notification() {
         screen.type_keys(&format!("{answer}\n"));
     }
     assert_eq!(screen.exit_code(), Some(0), "{}", screen.text());
+    screen.wait_for_text("to protect it: pd team set ops --default-role responder");
     screen.wait_for_text("share this link only with bob@example.org");
     let messages = phone.wait_for(1, LIMIT);
     let before = messages.len();
@@ -239,4 +241,15 @@ fn cron_heartbeat_is_due_at_next_run_plus_grace_period() {
         ),
         &["nothing to do", "such as"],
     );
+}
+
+#[test]
+fn setup_protects_the_team_on_request() {
+    let rig = start();
+    let phone = Server::start();
+    let answers = format!("\nUTC\neve@example.org\n{}\n\n\n\n\nshop\nwebhook", phone.url());
+    let setup = format!("echo '{answers}' | pd setup --team-default-role observer");
+    assert_contains_all(&run(&rig, &format!("{setup} --dry-run")), &["team ops will be protected"]);
+    assert_contains_all(&run(&rig, &setup), &["protected team ops"]);
+    assert_eq!(run(&rig, "pd team show ops --jq .default_role"), "observer\n");
 }
