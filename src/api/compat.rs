@@ -6,7 +6,7 @@ use pd_domain::access::Access::Observe;
 use pd_domain::id::PriorityId;
 use pd_domain::service::vendor::VENDORS;
 use pd_wire::endpoints;
-use pd_wire::rest::compat::{Abilities, License, LicenseAllocation, Vendor};
+use pd_wire::rest::compat::{Abilities, License, LicenseAllocation, TEAM_SCOPE_ABILITY, Vendor};
 use pd_wire::rest::envelope::{Many, One, Paged};
 use pd_wire::rest::priority::Priority;
 use pd_wire::rest::reference::Reference;
@@ -91,6 +91,8 @@ async fn abilities(_: RequestContext) -> ApiResult<Abilities> {
 
 async fn ability(_: RequestContext, name: String) -> ApiResult<()> {
     match name.as_str() {
+        // This is not one of PagerDuty's abilities, so it is not listed with them.
+        TEAM_SCOPE_ABILITY => Ok(()),
         name if ABILITIES.contains(&name) => Ok(()),
         name if MISSING_ABILITIES.contains(&name) => Err(Error::no_ability(name)),
         name => Err(Error::not_found(format!("ability `{name}` not found"))),

@@ -8,6 +8,7 @@
 //! url = ["https://pd-1.example.com", "https://pd-2.example.com"]
 //! token_command = "pass show pd"
 //! routing_key = "0123456789abcdef0123456789abcdef"
+//! team = "payments"  # limits lists, reports and bulk actions
 //! read_only = true   # disables actions in the terminal UI
 //! accent = "red"     # background color of the context's name in the terminal UI
 //! ```
@@ -94,6 +95,9 @@ pub struct Contexts {
     path: PathBuf,
     current: Option<String>,
     contexts: BTreeMap<String, Context>,
+    /// The default team of each context that has one. It is kept apart from the [`Context`], which is replaced
+    /// whenever the user gets new credentials.
+    teams: BTreeMap<String, String>,
     exposed: bool,
 }
 
@@ -110,10 +114,10 @@ impl Contexts {
         };
         let exposed = fs::metadata(path).is_ok_and(|meta| meta.permissions().mode() & 0o077 != 0);
         let file = path.display().to_string();
-        let (current, contexts) = Reader::new(&file, &text).read(parse_contexts)?;
+        let (current, contexts, teams) = Reader::new(&file, &text).read(parse_contexts)?;
         let exposed =
             exposed && contexts.values().any(|context| matches!(context.token, Some(TokenSource::Inline(_))));
-        Ok(Self { path: path.to_path_buf(), current, contexts, exposed })
+        Ok(Self { path: path.to_path_buf(), current, contexts, teams, exposed })
     }
 
     pub fn path(&self) -> &Path {
@@ -144,6 +148,25 @@ impl Contexts {
         })
     }
 
+    /// Returns the name or ID of the context's default team.
+    pub fn default_team(&self, name: &str) -> Option<&str> {
+        self.teams.get(name).map(String::as_str)
+    }
+
+    /// Sets or clears the context's default team, and writes the file.
+    ///
+    /// # Errors
+    /// Fails in the same way as [`Self::set_current`].
+    pub fn set_default_team(&mut self, name: &str, team: Option<&str>) -> Result<(), Error> {
+        self.get(name)?;
+        self.edit(|document| document["contexts"][name]["team"] = team.map_or(Item::None, value))?;
+        match team {
+            Some(team) => self.teams.insert(name.to_owned(), team.to_owned()),
+            None => self.teams.remove(name),
+        };
+        Ok(())
+    }
+
     /// Adds `context` and writes the file. The first context that is added becomes the current context. Adding more
     /// contexts does not change the current one.
     ///
@@ -154,6 +177,14 @@ impl Contexts {
         if self.contexts.contains_key(&context.name) && !replace {
             return Err(Error::Exists(context.name));
         }
+        // Another server has other teams.
+        if self
+            .contexts
+            .get(&context.name)
+            .is_some_and(|old| !old.urls.iter().any(|url| context.urls.contains(url)))
+        {
+            self.teams.remove(&context.name);
+        }
         let first = self.contexts.is_empty().then_some(context.name.as_str());
         let current = first.or(self.current()).map(str::to_owned);
         self.edit(|document| {
@@ -163,6 +194,9 @@ impl Contexts {
                 Item::Table(table)
             });
             contexts[context.name.as_str()] = Item::Table(to_table(&context));
+            if let Some(team) = self.default_team(&context.name) {
+                contexts[context.name.as_str()]["team"] = value(team);
+            }
             if let Some(current) = current.as_ref().filter(|current| Some(*current) != self.current.as_ref())
             {
                 document["current"] = value(current);
@@ -202,6 +236,7 @@ impl Contexts {
             }
         })?;
         self.contexts.remove(name);
+        self.teams.remove(name);
         self.current = self.current.take().filter(|_| !is_current);
         Ok(())
     }
@@ -231,6 +266,9 @@ impl Contexts {
         })?;
         self.contexts.remove(name);
         self.contexts.insert(new_name.to_owned(), context);
+        if let Some(team) = self.teams.remove(name) {
+            self.teams.insert(new_name.to_owned(), team);
+        }
         if is_current {
             self.current = Some(new_name.to_owned());
         }
@@ -253,11 +291,18 @@ impl Contexts {
     }
 }
 
-fn parse_contexts(top: &mut Section<'_, '_>) -> (Option<String>, BTreeMap<String, Context>) {
+/// Returns the name of the current context, all contexts, and their default teams.
+fn parse_contexts(
+    top: &mut Section<'_, '_>,
+) -> (Option<String>, BTreeMap<String, Context>, BTreeMap<String, String>) {
     let current = top.text("current", |text| Ok(text.to_owned()));
     top.ignore("tui");
     let mut contexts = BTreeMap::new();
+    let mut teams = BTreeMap::new();
     for (name, mut section) in top.named("contexts") {
+        if let Some(team) = section.text("team", |text| Ok(text.to_owned())) {
+            teams.insert(name.clone(), team);
+        }
         if let Some(context) = parse_context(&name, &mut section) {
             contexts.insert(name, context);
         }
@@ -266,7 +311,7 @@ fn parse_contexts(top: &mut Section<'_, '_>) -> (Option<String>, BTreeMap<String
         let known = contexts.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
         top.report_key("current", format!("context `{name}` not found"), format!("contexts: {known}"));
     }
-    (current, contexts)
+    (current, contexts, teams)
 }
 
 fn parse_context(name: &str, section: &mut Section<'_, '_>) -> Option<Context> {

@@ -86,6 +86,11 @@ impl Error {
         matches!(self, Self::Unreachable { .. } | Self::Untrusted { .. } | Self::Unavailable { .. })
     }
 
+    /// Whether the token is valid but lacks a permission.
+    pub fn is_denied(&self) -> bool {
+        matches!(self, Self::Auth { is_denied: true, .. })
+    }
+
     /// Returns how long the server asked the client to wait before retrying, or zero if it did not ask.
     pub fn requested_pause(&self) -> Duration {
         match self {

@@ -2,6 +2,7 @@
 //! module does no I/O.
 
 use std::borrow::{Borrow, Cow};
+use std::collections::BTreeMap;
 
 use pd_base::address::email;
 use pd_base::config::nearest;
@@ -128,6 +129,23 @@ pub fn shorten(texts: impl IntoIterator<Item = String>, max: usize, more: &str) 
         texts.push(format!("and {others} {more}"));
     }
     texts
+}
+
+/// Returns the part of a confirmation prompt that names other teams' incidents, such as
+/// ` (other teams: payments #1, #2; search #3)`. Each item is a team's name and an incident's number.
+pub fn including_other_teams<'a>(incidents: impl IntoIterator<Item = (&'a str, u64)>) -> String {
+    const NAMED_MAX: usize = 4;
+    let mut by_team: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    for (team, number) in incidents {
+        by_team.entry(team).or_default().push(format!("#{number}"));
+    }
+    if by_team.is_empty() {
+        return String::new();
+    }
+    let teams = by_team
+        .into_iter()
+        .map(|(team, numbers)| format!("{team} {}", shorten(numbers, NAMED_MAX, "more").join(", ")));
+    format!(" (other teams: {})", shorten(teams, NAMED_MAX, "more").join("; "))
 }
 
 fn identifiers(object: &AnyObject) -> impl Iterator<Item = &str> {

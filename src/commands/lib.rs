@@ -23,4 +23,5 @@ mod references;
 pub mod server;
 pub mod services;
 pub mod session;
+mod team_scope;
 pub mod time_args;

@@ -20,6 +20,7 @@ use super::lookup;
 use super::output::{Column, TimeFormat, Tone, escape};
 use super::references::{self, UsedBy};
 use super::session::Session;
+use super::team_scope::TeamArgs;
 use pd_base::encoding::shell_quote;
 
 /// Describes how objects of one kind are shown and deleted.
@@ -40,6 +41,15 @@ pub(super) struct NamePart {
     /// Show only names that contain this text
     #[arg(value_name = "PART")]
     part: Option<String>,
+}
+
+/// The arguments of `list`, for objects that belong to teams.
+#[derive(Debug, clap::Args)]
+pub(super) struct TeamList {
+    #[command(flatten)]
+    name: NamePart,
+    #[command(flatten)]
+    teams: TeamArgs,
 }
 
 /// The argument of `show`; [`takes`] says which kind it names.
@@ -113,12 +123,23 @@ impl<T: DeserializeOwned> Object<T> {
     /// Lists the objects, optionally only those whose name contains the given text.
     pub(super) async fn list(&self, session: &mut Session, args: NamePart) -> anyhow::Result<Exit> {
         let client = session.client().await?;
+        self.print_list(session, &client, &self.list_request(args)).await
+    }
+
+    /// Like [`Self::list`], but limited to the selected teams.
+    pub(super) async fn list_by_team(&self, session: &mut Session, args: TeamList) -> anyhow::Result<Exit> {
+        let client = session.client().await?;
+        let scope = args.teams.without_default_if(args.name.part.is_some()).resolve(session, &client).await?;
+        let request = scope.add_to(&client, self.list_request(args.name)).await?;
+        self.print_list(session, &client, &request).await
+    }
+
+    fn list_request(&self, args: NamePart) -> Call<Value> {
         let request = endpoints::list(self.kind);
-        let request = match args.part {
+        match args.part {
             Some(part) => request.with(param::QUERY, part),
             None => request,
-        };
-        self.print_list(session, &client, &request).await
+        }
     }
 
     /// Prints the objects that `request` returns.

@@ -23,7 +23,7 @@ use pd_domain::span::Span;
 
 use self::event::{BusyStatus, FileContext, SkipReason, TimeOff};
 use self::lines::{Component, Components, LINES_MAX};
-use self::recurrence::WorkBudget;
+pub use self::recurrence::WorkBudget;
 use self::times::ZoneNames;
 use self::zones::Zones;
 

@@ -8,7 +8,7 @@ use pd_client::stream::Change;
 use pd_wire::rest::shifts::Effect;
 use pd_wire::rest::status_update::Recipients;
 
-use super::model::action_queue::{QueuedAction, Target};
+use super::model::action_queue::{Denial, QueuedAction, Target};
 use super::model::data::LogLine;
 use super::model::detail::Alert;
 use super::model::form::{Choice, ChoiceKind, TextPurpose};
@@ -96,6 +96,8 @@ pub enum Message {
 #[derive(Clone, Debug)]
 pub enum Outcome {
     Done(Receipt),
+    /// The action was denied for some or all of its incidents, and applied to the rest.
+    PartlyDenied(Box<Receipt>, Vec<Denial>),
     /// The server is unreachable. The action is retried after the given delay.
     Unreachable {
         reason: String,

@@ -10,6 +10,7 @@ pub(super) use oncall_data::load_oncall_data;
 
 use pd_base::backoff::Backoff;
 use pd_client::{Client, Error, Listed};
+use pd_wire::endpoint::Call;
 use pd_wire::rest::alert;
 use pd_wire::rest::log_entry::LogEntry;
 use pd_wire::{endpoints, param};
@@ -77,13 +78,16 @@ pub(super) async fn postmortem(client: Client, number: u64, id: String, zone: St
 
 /// Loads recently resolved incidents. They must be fetched separately, because the change stream reports only those
 /// incidents that are resolved while the client is connected.
-pub(super) async fn recently_resolved(client: Client) -> Message {
+pub(super) async fn recently_resolved(client: Client, team: Option<Reference>) -> Message {
     let request = endpoints::LIST_INCIDENTS
         .call()
         .with(param::STATUSES, "resolved")
         .with(param::DATE_RANGE, "all")
         .with(param::SORT_INCIDENTS, "resolved_at:desc");
-    let result = client.list(&request, RESOLVED_MAX).await.map_err(|error| error_text(&error));
+    let result = client
+        .list(&for_team(request, team.as_ref()), RESOLVED_MAX)
+        .await
+        .map_err(|error| error_text(&error));
     let result = result
         .map(|listed| listed.items.iter().filter_map(|incident| Incident::read(incident, None)).collect());
     Message::RecentlyResolved(result)
@@ -127,7 +131,8 @@ async fn list_choices(client: &Client, kind: ChoiceKind, me: Option<&str>) -> Re
             users.iter().map(|user| choice(&user.head, &user.name)).collect()
         }
         ChoiceKind::Team => {
-            let teams = client.list(&endpoints::LIST_TEAMS.call(), CHOICES_MAX).await?.items;
+            // The team switcher must offer every team.
+            let teams = client.all(&endpoints::LIST_TEAMS.call()).await?;
             teams.iter().map(|team| choice(&team.head, &team.name)).collect()
         }
         ChoiceKind::Service => {
@@ -155,6 +160,13 @@ async fn list_choices(client: &Client, kind: ChoiceKind, me: Option<&str>) -> Re
                 .collect()
         }
     })
+}
+
+fn for_team<R>(request: Call<R>, team: Option<&Reference>) -> Call<R> {
+    match team {
+        Some(team) => request.with(param::TEAM_IDS, &team.id),
+        None => request,
+    }
 }
 
 /// Formats an error for display.

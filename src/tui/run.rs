@@ -251,15 +251,21 @@ impl EventLoop {
                 self.handle(message);
             }
             Command::Overview => self.spawn(requests::overview(client)),
-            Command::RecentlyResolved => self.spawn(requests::recently_resolved(client)),
+            Command::RecentlyResolved => {
+                self.spawn(requests::recently_resolved(client, self.model.list.team.clone()))
+            }
             Command::Choices(kinds) => {
                 let me = self.model.data.me().map(str::to_owned);
                 self.spawn(requests::choices(client, kinds, me));
             }
             Command::Hint(purpose) => self.spawn(requests::hint(client, purpose)),
-            Command::LoadOnCallData { window, tries } => {
-                self.spawn(requests::load_oncall_data(client, ids, window, tries))
-            }
+            Command::LoadOnCallData { window, tries } => self.spawn(requests::load_oncall_data(
+                client,
+                ids,
+                self.model.list.team.clone(),
+                window,
+                tries,
+            )),
             Command::SendAction(action) => self.spawn(requests::send_action(client, ids, action)),
             Command::EditNote { targets, about } => self.open_editor(targets, &about),
             Command::OpenBrowser(url) => self.spawn(editor::open_browser(url, client.clock().clone())),

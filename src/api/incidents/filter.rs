@@ -2,7 +2,7 @@
 
 use pd_domain::event::DedupKey;
 use pd_domain::id::{PriorityId, ServiceId};
-use pd_domain::query::incidents::listing::{HeldFilter, IncidentFilter, Sort, SortBy};
+use pd_domain::query::incidents::listing::{HeldFilter, IncidentFilter, Row, Sort, SortBy};
 use pd_domain::state::State;
 use pd_domain::user::Urgency;
 use pd_store::archive;
@@ -49,6 +49,24 @@ pub(super) fn with_teams(
     filter.services = team_services.map(|service| service.id).filter(is_requested).collect();
     filter.matches_nothing = filter.services.is_empty();
     Ok(filter)
+}
+
+/// Returns the matching incidents in the state, ordered by number. `team_ids[]` also matches an open incident that
+/// was reassigned to one of the team's policies, because the team is being paged for it.
+pub(super) fn live_rows(filter: &IncidentFilter, query: &Query, state: &State) -> Result<Vec<Row>, Error> {
+    let teams = TeamFilter::parse(query, state)?;
+    if !teams.is_set() {
+        return Ok(filter.rows(state));
+    }
+    let services = query.parse_all("service_ids", "a service ID")?;
+    let mut rows = IncidentFilter { services, matches_nothing: false, ..filter.clone() }.rows(state);
+    rows.retain(|row| {
+        state.incidents.get(&row.number).is_some_and(|incident| {
+            filter.services.contains(&incident.service)
+                || (incident.is_open() && teams.matches(incident.policy))
+        })
+    });
+    Ok(rows)
 }
 
 /// Returns the equivalent filter for the archive, or `None` if no archived incident can match.

@@ -13,6 +13,7 @@ use pd_store::archive::{Archive, Filter, Sort};
 use super::LoadedIncident;
 use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
+use crate::rest::listing::TeamFilter;
 use crate::rest::ranges::check_length;
 
 const DEFAULT_RANGE: Duration = Duration::from_secs(30 * 24 * 60 * 60);
@@ -42,6 +43,26 @@ pub(crate) async fn incidents(
     range: Span,
 ) -> Result<BoxStream<'_, Result<LoadedIncident, Error>>, Error> {
     incidents_for_services(&cx.state, &*cx.deps().archive, services(cx)?, range).await
+}
+
+/// Like [`incidents`], but also applies the `team_ids[]` filter.
+pub(crate) async fn team_incidents(
+    cx: &RequestContext,
+    range: Span,
+) -> Result<BoxStream<'_, Result<LoadedIncident, Error>>, Error> {
+    let teams = TeamFilter::parse(&cx.query, &cx.state)?;
+    if !teams.is_set() {
+        return incidents(cx, range).await;
+    }
+    let requested = services(cx)?;
+    let owned = cx.state.services.values().filter(|service| teams.matches(service.escalation_policy));
+    let selected: Vec<ServiceId> =
+        owned.map(|service| service.id).filter(|id| requested.is_empty() || requested.contains(id)).collect();
+    // An empty list would select every service.
+    if selected.is_empty() {
+        return Ok(stream::empty().boxed());
+    }
+    incidents_for_services(&cx.state, &*cx.deps().archive, selected, range).await
 }
 
 /// Returns the incidents that were opened in `range` on these services, or on all services if `services` is empty.

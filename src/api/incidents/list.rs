@@ -36,7 +36,7 @@ async fn page(cx: &RequestContext) -> Result<(Vec<LoadedIncident>, Page), Error>
         incident_filter.involved =
             incident_filter.users.iter().map(|user| OwnIncidents::new(&cx.state, *user, now)).collect();
     }
-    let mut live = incident_filter.rows(&cx.state);
+    let mut live = filter::live_rows(&incident_filter, &cx.query, &cx.state)?;
     let mut total = live.len() as u64;
     // When ordering by importance, open incidents come first, and the resolved ones follow as a separately sorted
     // list.

@@ -12,6 +12,7 @@ use pd_wire::rest::analysis as wire;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::reference::Reference;
 
+use super::check_scope::CheckScope;
 use super::{addresses, last_resort};
 use crate::rest::context::RequestContext;
 use crate::rest::error::{ApiResult, Error};
@@ -33,6 +34,7 @@ pub(crate) fn routes() -> Routes {
 
 async fn check(cx: RequestContext) -> ApiResult<One<wire::Check>> {
     let range = range(&cx)?;
+    let scope = CheckScope::parse(&cx)?;
     let state = &cx.state;
     let mut rendered = Rendered::new(range);
     for id in schedules_in_use(state) {
@@ -41,20 +43,23 @@ async fn check(cx: RequestContext) -> ApiResult<One<wire::Check>> {
         // Yield so that other requests can proceed.
         tokio::task::yield_now().await;
     }
-    let found = prove(state, &rendered, &cx.deps().settings.channels);
+    let mut found = prove(state, &rendered, &cx.deps().settings.channels);
     let view = cx.view()?;
     let settings = &cx.deps().settings;
     let mut unusable = addresses::unusable(&view, &settings.channels);
     unusable.extend(last_resort::only_on_console(&view));
     unusable.extend(crate::calendars::findings::all(&view));
     unusable.extend(crate::sign_in::sessions::not_joined(&view));
+    found.retain(|finding| scope.includes(kind(&finding.kind), subject(&view, &finding.kind).as_ref()));
+    unusable.retain(|finding| scope.includes(&finding.kind, finding.subject.as_ref()));
     let count = found.len() + unusable.len();
     let problems = found.iter().filter(|finding| finding.is_problem()).count()
         + unusable.iter().filter(|finding| finding.severity == PROBLEM).count();
     let mut findings: Vec<_> =
         found.iter().take(FINDINGS_MAX).map(|finding| to_wire(&view, finding)).collect();
     findings.extend(unusable);
-    let notes = crate::services::first_ping::findings(&view);
+    let mut notes = crate::services::first_ping::findings(&view);
+    notes.retain(|finding| scope.includes(&finding.kind, finding.subject.as_ref()));
     let total = count + notes.len();
     findings.extend(notes);
     findings.sort_by_key(|finding| finding.severity != PROBLEM);
@@ -65,10 +70,10 @@ async fn check(cx: RequestContext) -> ApiResult<One<wire::Check>> {
         until: range.end.to_iso(),
         problems,
         warnings: count - problems,
-        policies: state.policies.len(),
-        services: state.services.len(),
-        schedules: state.schedules.len(),
-        users: state.users.len(),
+        policies: scope.count(&state.policies),
+        services: scope.count(&state.services),
+        schedules: scope.count(&state.schedules),
+        users: scope.count(&state.users),
         more: total - findings.len(),
         findings,
     }))

@@ -5,18 +5,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::TryStreamExt as _;
-use jiff::civil::Date;
-use pd_base::time::{Timestamp, parse_time_of_day};
+use pd_base::time::parse_time_of_day;
 use pd_base::zone::Zone;
 use pd_domain::analysis::report::{Night, Noise, People, Services, pages, percentile};
 use pd_domain::command::Operation;
-use pd_domain::id::{ScheduleId, UserId};
+use pd_domain::id::{ScheduleId, TeamId, UserId};
 use pd_domain::on_call::history::HISTORY_KEPT_FOR;
 use pd_domain::span::{Span, clip};
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::report::{NoiseRow, PersonRow, Rating, Report, ServiceRow, WorkingTimes};
 
+use super::holidays::Holidays;
 use crate::incidents::history;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{ApiResult, Error};
@@ -57,13 +57,18 @@ async fn people(cx: RequestContext, times: WorkingTimes) -> ApiResult<One<Report
             Error::invalid(format!("night: `{text}` is not a valid time; expected a value like 22:00"))
         })
     };
-    let [start, end] = times.night.unwrap_or_else(|| ["22:00", "06:00"].map(str::to_owned)).map(time);
+    let [start, end] = times.night.clone().unwrap_or_else(|| ["22:00", "06:00"].map(str::to_owned)).map(time);
     let mut notes = Vec::new();
-    let holidays = holidays(&times.holidays, range, &mut notes).await?;
-    let mut people =
-        People { zone, night: Night { start: start?, end: end? }, holidays, loads: BTreeMap::new() };
+    let mut holidays = Holidays::read(&cx, &times, range, &mut notes).await?;
+    let mut people = People {
+        zone,
+        night: Night { start: start?, end: end? },
+        holidays: BTreeSet::new(),
+        loads: BTreeMap::new(),
+    };
     for (user, shifts) in shifts(&cx, range, &mut notes).await? {
         for (span, user_zone) in cx.state.user_zones(user, range) {
+            people.holidays = holidays.of(user, &user_zone);
             people.add_shifts(
                 user,
                 &user_zone,
@@ -74,7 +79,7 @@ async fn people(cx: RequestContext, times: WorkingTimes) -> ApiResult<One<Report
     }
     let mut paged: BTreeMap<UserId, Vec<_>> = BTreeMap::new();
     let mut incidents =
-        history::incidents(&cx, Span { start: range.start.minus(OPENED_BEFORE_MAX), ..range }).await?;
+        history::team_incidents(&cx, Span { start: range.start.minus(OPENED_BEFORE_MAX), ..range }).await?;
     while let Some(found) = incidents.try_next().await? {
         for (user, at) in pages(found.incident()).into_iter().filter(|(_, at)| range.contains(*at)) {
             paged.entry(user).or_default().push(at);
@@ -82,6 +87,7 @@ async fn people(cx: RequestContext, times: WorkingTimes) -> ApiResult<One<Report
     }
     for (user, times) in paged {
         for (span, user_zone) in cx.state.user_zones(user, range) {
+            people.holidays = holidays.of(user, &user_zone);
             people.add_pages(
                 user,
                 &user_zone,
@@ -89,6 +95,7 @@ async fn people(cx: RequestContext, times: WorkingTimes) -> ApiResult<One<Report
             );
         }
     }
+    notes.extend(holidays.notes());
     let view = cx.view()?;
     let hours = |time: Duration| (time.as_secs_f64() / 36.0).round() / 100.0;
     let mut loads: Vec<_> = people.loads.into_iter().collect();
@@ -126,8 +133,13 @@ async fn shifts(
     notes: &mut Vec<String>,
 ) -> Result<BTreeMap<UserId, Vec<Span>>, Error> {
     let requested: Vec<ScheduleId> = cx.query.parse_all("schedule_ids", "a schedule ID")?;
-    let schedules =
-        cx.state.schedules_since(range.start).filter(|id| requested.is_empty() || requested.contains(id));
+    let team_ids: Vec<TeamId> = cx.query.parse_all("team_ids", "a team ID")?;
+    let teams = team_ids.iter().filter_map(|id| cx.state.teams.get(id));
+    let team_schedules = BTreeSet::from_iter(teams.flat_map(|team| cx.state.team_schedules(team, range)));
+    let schedules = cx.state.schedules_since(range.start).filter(|id| {
+        (requested.is_empty() || requested.contains(id))
+            && (team_ids.is_empty() || team_schedules.contains(id))
+    });
     let mut shifts: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for id in schedules.collect::<Vec<_>>() {
         check_cost(cx.state.render_cost(id, range))?;
@@ -155,36 +167,9 @@ async fn shifts(
     Ok(shifts)
 }
 
-async fn holidays(inputs: &[String], range: Span, notes: &mut Vec<String>) -> Result<BTreeSet<Date>, Error> {
-    let utc = Zone::utc();
-    let mut days = BTreeSet::new();
-    // Widen the range, because a user's local day may start before or after the UTC day.
-    let range = Span { start: range.start.minus(2 * DAY), end: range.end.plus(2 * DAY) };
-    let mut work = pd_ical::WORK;
-    for text in inputs {
-        if let Ok(date) = text.trim().parse() {
-            days.insert(date);
-            continue;
-        }
-        tokio::task::yield_now().await;
-        let file = pd_ical::read_within(text, &utc, range.start, &mut work)
-            .map_err(|error| Error::invalid(format!("holidays: {error}")))?;
-        for span in file.spans(&utc).into_iter().filter_map(|span| clip(span, range)) {
-            tokio::task::yield_now().await;
-            // Sample each day at noon UTC. An event that starts at local midnight then still maps to the intended
-            // dates.
-            let noons =
-                std::iter::successors(Some(span.start.plus(DAY / 2)), |at: &Timestamp| Some(at.plus(DAY)));
-            days.extend(noons.take_while(|at| *at < span.end).map(|at| utc.civil(at).date()));
-        }
-        notes.extend(file.skipped.iter().map(|(event, reason)| format!("holidays: {event} {reason}")));
-    }
-    Ok(days)
-}
-
 async fn services(cx: RequestContext) -> ApiResult<One<Report<ServiceRow>>> {
     let mut report = Services::default();
-    let mut incidents = history::incidents(&cx, history::range(&cx)?).await?;
+    let mut incidents = history::team_incidents(&cx, history::range(&cx)?).await?;
     while let Some(found) = incidents.try_next().await? {
         report.add(history::service_name(&cx.state, &found), found.incident());
     }
@@ -206,7 +191,7 @@ async fn services(cx: RequestContext) -> ApiResult<One<Report<ServiceRow>>> {
 /// Reports on noisy alerts, starting with those that caused the most pages.
 async fn noise(cx: RequestContext) -> ApiResult<One<Report<NoiseRow>>> {
     let mut report = Noise::default();
-    let mut incidents = history::incidents(&cx, history::range(&cx)?).await?;
+    let mut incidents = history::team_incidents(&cx, history::range(&cx)?).await?;
     while let Some(found) = incidents.try_next().await? {
         report.add(history::service_name(&cx.state, &found), found.incident());
     }

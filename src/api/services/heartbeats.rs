@@ -14,7 +14,7 @@ use pd_wire::rest::reference::Reference;
 use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
 use crate::rest::fields::{contains, id_of, timeout};
-use crate::rest::listing::Filter;
+use crate::rest::listing::{Filter, TeamFilter};
 use crate::rest::resource::{self, Editable, Resource};
 use crate::routes::Routes;
 use crate::view::View;
@@ -58,8 +58,12 @@ impl Resource for Heartbeat {
     fn filter(cx: &RequestContext) -> Result<Filter<'_, Self>, Error> {
         let services: Vec<ServiceId> = cx.query.parse_all("service_ids", "a service ID")?;
         let query = cx.query.get("query").unwrap_or("");
+        let teams = TeamFilter::parse(&cx.query, &cx.state)?;
         Ok(Some(Box::new(move |heartbeat| {
-            (services.is_empty() || services.contains(&heartbeat.service)) && contains(&heartbeat.name, query)
+            let service = cx.state.services.get(&heartbeat.service);
+            service.is_none_or(|service| teams.matches(service.escalation_policy))
+                && (services.is_empty() || services.contains(&heartbeat.service))
+                && contains(&heartbeat.name, query)
         })))
     }
 }

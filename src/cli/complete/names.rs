@@ -29,9 +29,8 @@ impl NameKind {
     /// Returns the kind of name that an argument accepts, based on its command, ID and placeholder.
     pub(super) fn for_argument(command: &[&str], id: &str, placeholder: &str) -> Option<Self> {
         match (command, id, placeholder) {
-            (_, "context", "NAME") | (["context", "use" | "show" | "remove" | "rename"], "name", _) => {
-                Some(Self::Context)
-            }
+            (_, "context", "NAME")
+            | (["context", "use" | "set" | "show" | "remove" | "rename"], "name", _) => Some(Self::Context),
             (["show" | "log" | "explain" | "note"], _, "INCIDENT") => Some(Self::Incident),
             (_, _, "INCIDENT") => Some(Self::OpenIncident),
             _ => {

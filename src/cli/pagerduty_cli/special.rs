@@ -35,6 +35,8 @@ pub(super) fn incidents(parsed_args: &ParsedArgs) -> Words {
     for (theirs, ours) in [
         ("services", "--service"),
         ("exact_services", "--service"),
+        ("teams", "--team"),
+        ("exact_teams", "--team"),
         ("urgencies", "--urgency"),
         ("since", "--since"),
         ("until", "--until"),

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use pd_client::contexts::{self, Context, Contexts, TokenSource};
-use pd_client::{Secret, Target};
+use pd_client::{Secret, Target, Timeouts};
 use serde::Serialize;
 use serde_json::{Value, json};
 use url::Url;
@@ -13,6 +13,7 @@ use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
 use crate::output::{Cell, Column, column, escape, shrinking, wide};
 use crate::session::{Session, read_stdin};
+use crate::team_scope;
 
 /// Manage server contexts
 #[derive(Debug, clap::Args)]
@@ -26,6 +27,7 @@ enum Command {
     Show(Show),
     List(List),
     Use(Use),
+    Set(Set),
     Add(Add),
     Rename(Rename),
     Remove(Remove),
@@ -54,6 +56,28 @@ struct Use {
     /// Context name
     #[arg(value_name = "NAME")]
     name: String,
+    #[command(flatten)]
+    dry: DryRun,
+}
+
+/// Set a context's default team
+///
+/// Lists, reports, checks, bulk actions and the TUI are then limited to this team, unless you pass --team or -A. Your
+/// own incidents are always included, and commands that name an incident or an object are never limited.
+#[derive(Debug, clap::Args)]
+#[command(
+    after_long_help = "Examples:\n  $ pd context set --team payments\n  $ pd context set prod --all-teams"
+)]
+struct Set {
+    /// Context name [default: the current context]
+    #[arg(value_name = "NAME")]
+    name: Option<String>,
+    /// Default team, by name or ID
+    #[arg(long, value_name = "TEAM", required_unless_present = "all_teams")]
+    team: Option<String>,
+    /// Remove the default team
+    #[arg(short = 'A', long, conflicts_with = "team")]
+    all_teams: bool,
     #[command(flatten)]
     dry: DryRun,
 }
@@ -137,6 +161,7 @@ pub fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             session.out.note(&format!("switched to context {}", escape(&args.name)));
             Ok(Exit::Ok)
         }
+        Command::Set(args) => session.run_command(set, args),
         Command::Add(args) => add(session, args),
         Command::Rename(args) => {
             let mut contexts = session.contexts()?;
@@ -155,18 +180,55 @@ pub fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     }
 }
 
+async fn set(session: &mut Session, args: Set) -> anyhow::Result<Exit> {
+    let mut contexts = session.contexts()?;
+    let (selected, urls) = session.explicit_target()?;
+    let current = selected.or_else(|| contexts.current().map(str::to_owned)).filter(|_| urls.is_empty());
+    let name = args.name.or_else(|| current.clone()).ok_or_else(|| {
+        CliError::usage("no context is in use", "name one from `pd context list`, or run `pd login URL`")
+    })?;
+    let context = contexts.get(&name)?;
+    let mut team = None;
+    if let Some(typed) = &args.team {
+        // A token in the options or the environment is meant for the current server only.
+        let target = if current.as_ref() == Some(&name) { session.target()? } else { context.resolve()? };
+        let timeouts =
+            Timeouts { attempt: session.global.timeout, total: session.global.retry.unwrap_or_default() };
+        let client = session.client_with(target, timeouts)?;
+        team = Some(team_scope::find_team(&client, typed).await?.name().to_owned());
+    }
+    let scope = team.as_ref().map_or_else(|| "all teams".to_owned(), |team| format!("team {team}"));
+    if contexts.default_team(&name) == team.as_deref() {
+        session.out.note(&escape(&format!("context {name} already defaults to {scope}; nothing changed")));
+        return Ok(Exit::Ok);
+    }
+    if let Some(exit) =
+        print_dry_run(session, args.dry, &name, &format!("make context {name} default to {scope}"))?
+    {
+        return Ok(exit);
+    }
+    contexts.set_default_team(&name, team.as_deref())?;
+    session.out.note(&escape(&format!("context {name} now defaults to {scope}")));
+    Ok(Exit::Ok)
+}
+
 fn show(session: &mut Session, name: Option<String>) -> anyhow::Result<Exit> {
     let target = match name {
         Some(name) => session.contexts()?.get(&name)?.resolve()?,
         None => session.target()?,
     };
-    let object = object(&target);
+    let mut object = object(&target);
+    let mut text = describe(&target);
+    if let Some(team) = team_scope::default_team(session, target.context.as_deref())? {
+        text += &format!("\nteam\t{}", escape(&team));
+        object["team"] = json!(team);
+    }
     let now = session.now();
     if session.out.is_quiet() {
         session.out.text(&escape(target.context.as_deref().unwrap_or_default()))?;
         return Ok(Exit::Ok);
     }
-    session.out.object("context", &object, |_| describe(&target), now)?;
+    session.out.object("context", &object, |_| text, now)?;
     Ok(Exit::Ok)
 }
 
@@ -212,6 +274,8 @@ struct Row {
     urls: Vec<String>,
     current: bool,
     token_from: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    team: Option<String>,
 }
 
 const COLUMNS: [Column<Row>; 4] = [
@@ -235,6 +299,7 @@ fn list(session: &mut Session) -> anyhow::Result<Exit> {
                 url: urls.first().cloned(),
                 urls,
                 current: Some(&context.name) == current.as_ref(),
+                team: contexts.default_team(&context.name).map(str::to_owned),
                 token_from: match &context.token {
                     Some(TokenSource::Inline(_)) => "the file",
                     Some(TokenSource::File(_)) => "another file",

@@ -20,6 +20,7 @@ Examples:
   The incidents that are assigned to you, or all triggered incidents:
   $ pd ack --me
   $ pd ack --all
+  $ pd ack --all --team payments
 
   All of a service's incidents, without a prompt:
   $ pd ack --service database --all -y";

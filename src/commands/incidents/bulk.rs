@@ -1,22 +1,27 @@
 //! Bulk options for `pd ack`, `pd resolve` and `pd snooze`. They select all open incidents, or only those of a
-//! service.
+//! service or team.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use pd_base::kind::Kind;
 use pd_base::text::count_of;
 use pd_base::triage::including_p1;
+use pd_client::names::including_other_teams;
 use pd_client::{Client, Typed};
 use pd_wire::endpoint::Call;
 use pd_wire::rest::envelope::Paged;
 use pd_wire::rest::incident::{Incident, IncidentStatus};
 use pd_wire::{endpoints, param};
 
+use super::batch::{self, Batch};
 use super::change_status::{BulkResult, TargetStatus};
 use super::{still_paging, view};
 use crate::error::{CliError, Exit};
 use crate::lookup;
+use crate::output::escape;
 use crate::session::Session;
+use crate::team_scope::{self, Purpose, TeamArgs};
 
 /// Maximum number of incidents in one round. Each round fetches the matching incidents and then changes them.
 const ROUND_SIZE: usize = 10_000;
@@ -28,6 +33,7 @@ const ROUNDS_MAX: usize = 100;
 /// Selects incidents by names or by filters.
 #[derive(Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("scope").multiple(true))]
+#[command(mut_arg("team", |team| team.requires("scope").conflicts_with("incidents")))]
 pub(crate) struct Bulk {
     /// Incident numbers, ranges such as 4-15, IDs or dedup keys; `-` reads them from standard input, one per line
     #[arg(value_name = "INCIDENT", required_unless_present_any = ["all", "me"])]
@@ -47,6 +53,8 @@ pub(crate) struct Bulk {
     /// With --all or --me: filter by urgency
     #[arg(long, value_name = "URGENCY", value_parser = ["high", "low"], requires = "scope")]
     urgency: Option<String>,
+    #[command(flatten)]
+    teams: TeamArgs,
     /// Skip the confirmation prompt
     #[arg(short, long)]
     yes: bool,
@@ -78,50 +86,47 @@ pub(crate) async fn run(
 ) -> anyhow::Result<Exit> {
     session.out.check_columns(&view::INCIDENT_COLUMNS)?;
     let client = session.client().await?;
+    let teams = bulk.teams.without_default_if(bulk.me || !bulk.service.is_empty());
+    let scope = teams.resolve_for(Purpose::ChangeIncidents, session, &client).await?;
     let matching = matching_incidents(&client, &bulk).await?;
     let mut request = matching.clone().with(param::STATUSES, "triggered");
     if target == TargetStatus::Resolved {
         request = request.with(param::STATUSES, "acknowledged");
     }
     if bulk.me && session.out.is_text() {
-        report_skipped(session, &client, &request).await?;
-    }
-    if result.dry_run {
-        let found = client.list::<Incident>(&request, ROUND_SIZE).await?;
-        let ids: Vec<&str> = found.items.iter().map(|incident| incident.head.id.as_str()).collect();
-        target.dry_run(&client, &ids, true, result.note.as_deref()).await?;
-        if session.out.is_prose() {
-            let more = if found.more { "more than " } else { "" };
-            let until = target.until_suffix(session.now());
-            session.out.text(&format!(
-                "would {} {more}{}{until}{}",
-                target.verb(),
-                count_of(found.items.len(), "incident"),
-                p1_incidents(&found.items)
-            ))?;
-            return Ok(Exit::Ok);
-        }
-        return session.list("incident", &found.items, &view::INCIDENT_COLUMNS, "no incidents");
+        report_skipped(session, &client, &scope.add_to(&client, request.clone()).await?).await?;
     }
     for round in 0..ROUNDS_MAX {
-        let found = client.list::<Incident>(&request, ROUND_SIZE).await?;
-        let p1 = p1_incidents(&found.items);
-        let ids = found.items.into_iter().map(|incident| incident.into_inner().head.id);
-        let ids: Vec<String> = ids.filter(|id| !result.failed.contains(id)).collect();
-        if ids.is_empty() {
+        let mut found = scope.incidents(Purpose::ChangeIncidents, &client, &request, ROUND_SIZE).await?;
+        let failed = BTreeSet::from_iter(&result.failed);
+        found.items.retain(|incident| !failed.contains(&incident.head.id));
+        found.items.sort_by_key(|incident| incident.incident_number);
+        let more = if found.more { "more than " } else { "" };
+        if result.dry_run {
+            change(session, &client, target, &found.items, &mut result).await;
+            return print_dry_run(session, &client, target, more, &result).await;
+        }
+        if found.items.is_empty() {
             break;
         }
-        if round == 0 && !bulk.yes && ids.len() > 1 && !confirm(session, target, ids.len(), found.more, &p1)?
-        {
-            anyhow::bail!(CliError::failed("no changes were made"));
+        if round == 0 && !bulk.yes {
+            let other_teams = other_teams(&client, &found.items).await;
+            // Scripts that disable prompts have never needed --yes for a single incident.
+            let is_surprising = !other_teams.is_empty() && !bulk.me && session.out.can_prompt();
+            let count = count_of(found.items.len(), "incident");
+            let question =
+                format!("{} {more}{count}{}{other_teams}?", target.verb(), p1_incidents(&found.items));
+            if (found.items.len() > 1 || is_surprising) && !session.out.confirm(&question)? {
+                anyhow::bail!(CliError::failed("no changes were made"));
+            }
         }
-        change(session, &client, target, &ids, &mut result).await;
+        change(session, &client, target, &found.items, &mut result).await;
         if !found.more {
             break;
         }
     }
     if let TargetStatus::Snoozed(seconds, _) = target {
-        let acknowledged = matching.with(param::STATUSES, "acknowledged");
+        let acknowledged = scope.add_to(&client, matching.with(param::STATUSES, "acknowledged")).await?;
         let end = session.now().plus(Duration::from_secs(seconds));
         still_paging::after_snoozing_all(session, &client, &acknowledged, &result.done, end).await;
         still_paging::after_snooze(session, &client, &result.done).await;
@@ -154,15 +159,46 @@ async fn report_skipped(
     Ok(())
 }
 
-fn confirm(
+async fn print_dry_run(
     session: &mut Session,
+    client: &Client,
     target: TargetStatus,
-    count: usize,
-    more: bool,
-    p1: &str,
-) -> anyhow::Result<bool> {
-    let more = if more { "more than " } else { "" };
-    session.out.confirm(&format!("{} {more}{count} incidents{p1}?", target.verb()))
+    more: &str,
+    result: &BulkResult,
+) -> anyhow::Result<Exit> {
+    let exit = result.exit(false, false);
+    if result.done.is_empty() && exit != Exit::Ok {
+        return Ok(exit);
+    }
+    if session.out.is_prose() {
+        let text = format!(
+            "would {} {more}{}{}{}{}",
+            target.verb(),
+            count_of(result.done.len(), "incident"),
+            target.until_suffix(session.now()),
+            p1_incidents(&result.done),
+            other_teams(client, &result.done).await
+        );
+        session.out.text(&text)?;
+    } else {
+        session.list("incident", &result.done, &view::INCIDENT_COLUMNS, "no incidents")?;
+    }
+    Ok(exit)
+}
+
+/// Returns a suffix that names the incidents of teams that the user is not a member of.
+async fn other_teams(client: &Client, incidents: &[Typed<Incident>]) -> String {
+    if incidents.iter().all(|incident| incident.teams.is_empty()) {
+        return String::new();
+    }
+    // If the user's teams are unknown, name every team rather than fail.
+    let user = team_scope::current_user(client).await.ok().flatten();
+    let own_teams = user.map(|user| user.teams).unwrap_or_default();
+    let others =
+        incidents.iter().filter(|incident| !team_scope::have_common_team(&own_teams, &incident.teams));
+    let owners =
+        others.flat_map(|incident| incident.teams.iter().map(|team| (team.name(), incident.incident_number)));
+    escape(&including_other_teams(owners))
 }
 
 /// Returns a suffix that lists the P1 incidents, such as `, including P1 #4`. The suffix warns a user who is about
@@ -194,19 +230,19 @@ async fn change(
     session: &mut Session,
     client: &Client,
     target: TargetStatus,
-    ids: &[String],
+    incidents: &[Typed<Incident>],
     result: &mut BulkResult,
 ) {
     let bar = session.out.progress();
-    let note = result.note.clone();
-    let submit = async |ids: &[&str]| target.submit_with_note(client, ids, true, note.as_deref()).await;
-    for (n, chunk) in ids.chunks(REQUEST_SIZE).enumerate() {
-        bar.show(target.verb(), (n * REQUEST_SIZE) as u64, ids.len() as u64);
-        let chunk: Vec<&str> = chunk.iter().map(String::as_str).collect();
-        if let Err(error) = result.change(session, &chunk, |id| id, &submit).await {
-            result.record_failures(session, &chunk, &error.into());
+    let mut batch = Batch::new(client, target, true, result);
+    for (n, chunk) in incidents.chunks(REQUEST_SIZE).enumerate() {
+        bar.show(target.verb(), (n * REQUEST_SIZE) as u64, incidents.len() as u64);
+        if let Err(error) = batch.change(session, chunk, result).await {
+            result.record_failures(session, &batch::ids(chunk), &error.into());
         }
     }
+    drop(bar);
+    batch.finish(session, result);
 }
 
 fn print_result(session: &mut Session, target: TargetStatus, result: &mut BulkResult) -> anyhow::Result<()> {

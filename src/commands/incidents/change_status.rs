@@ -12,6 +12,7 @@ use pd_wire::rest::envelope::One;
 use pd_wire::rest::incident::{Incident, IncidentStatus, IncidentUpdate};
 use pd_wire::rest::note::NoteCreate;
 
+use super::batch::Batch;
 use super::{message_option, notified, selection, still_paging, view};
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit, report};
@@ -237,8 +238,8 @@ impl BulkResult {
         session.report_error(error);
     }
 
-    /// Applies the changes in one request. The server applies either all of them or none. If it rejects the batch,
-    /// each change is retried individually.
+    /// Applies the changes in one request. The server applies either all of them or none. If it rejects or denies
+    /// the batch, each change is retried individually.
     ///
     /// # Errors
     /// Returns an error if the request fails for any reason other than the rejection of a batch with several
@@ -253,6 +254,7 @@ impl BulkResult {
         match submit(changes).await {
             Err(pd_client::Error::Rejected { .. } | pd_client::Error::NotFound { .. })
                 if changes.len() > 1 => {}
+            Err(error) if error.is_denied() && changes.len() > 1 => {}
             result => {
                 self.done.extend(result?);
                 return Ok(());
@@ -373,25 +375,15 @@ pub(crate) async fn change_all(
             },
         }
     }
-    let ids: Vec<_> = open.iter().map(|incident| incident.head.id.as_str()).collect();
-    if ids.is_empty() {
+    if open.is_empty() {
         return;
     }
-    let note = result.note.clone();
-    let is_dry_run = result.dry_run;
-    let mut outcomes = Vec::new();
-    let submit = async |ids: &[&str]| {
-        if !is_dry_run {
-            return target.submit_with_note(client, ids, false, note.as_deref()).await;
-        }
-        outcomes.push(target.dry_run(client, ids, false, note.as_deref()).await?);
-        Ok(open.iter().filter(|incident| ids.contains(&incident.head.id.as_str())).cloned().collect())
-    };
-    if let Err(error) = result.change(session, &ids, |id| id, submit).await {
+    let mut batch = Batch::new(client, target, false, result);
+    if let Err(error) = batch.change(session, &open, result).await {
         result.record_failure(session, &view::numbers(&open), error);
     }
-    result.outcome = DryRunOutcome::combine(outcomes);
-    if !is_dry_run {
+    batch.finish(session, result);
+    if !result.dry_run {
         still_paging::after_ending_holds(session, &open, &result.done);
     }
 }

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
-use pd_wire::rest::incident::Incident;
 use pd_wire::{endpoints, param};
 
 use super::{priorities, view};
@@ -14,6 +13,7 @@ use crate::error::{CliError, Exit};
 use crate::lookup;
 use crate::server::status::buffer::warn_of_outage;
 use crate::session::Session;
+use crate::team_scope::{Purpose, TeamArgs};
 use crate::time_args::{Direction, ZoneArgs};
 
 const LIMIT_MAX: u32 = 10_000;
@@ -40,6 +40,9 @@ Examples:
 
   Your incidents, oldest first:
   $ pd list --me --sort created
+
+  One team's incidents:
+  $ pd list --team payments
 
   P1 and P2 incidents:
   $ pd list --priority P1,P2
@@ -69,6 +72,8 @@ pub struct Args {
     /// Filter by service name or ID (repeatable)
     #[arg(long, value_name = "SERVICE")]
     service: Vec<String>,
+    #[command(flatten)]
+    teams: TeamArgs,
     /// Only your incidents: assigned to you, led by you, handed over to you, or with you as a responder
     ///
     /// In `pd ack`, `pd resolve` and `pd snooze`, --me selects only the ones that are assigned to you.
@@ -129,6 +134,12 @@ async fn list(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let mut request = endpoints::LIST_INCIDENTS.call().with(param::SORT_INCIDENTS, "incident_number:desc");
     let mut live = live::ListFilter::from_args(&args, since);
+    let is_specific = args.me || !args.service.is_empty() || args.dedup_key.is_some();
+    live.teams = args
+        .teams
+        .without_default_if(is_specific)
+        .resolve_for(Purpose::ViewIncidents, session, &client)
+        .await?;
     let statuses = match (args.all, args.status.is_empty()) {
         (true, _) => Vec::new(),
         (false, true) => vec!["triggered".to_owned(), "acknowledged".to_owned()],
@@ -180,19 +191,23 @@ async fn list(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> {
     if args.watch {
         return live::run(session, &client, &request, live).await;
     }
-    let mut listed = client.list::<Incident>(&request, args.limit as usize).await?;
+    let limit = args.limit as usize;
+    let mut listed = live.teams.incidents(Purpose::ViewIncidents, &client, &request, limit).await?;
     // Filter by priority and sort by importance here, because PagerDuty and older servers do neither.
     listed.items.retain(|incident| live.has_priority(incident));
     if session.out.is_table() {
         listed.items.sort_by_key(|incident| incident.rank());
     }
+    listed.more |= listed.items.len() > limit;
+    listed.items.truncate(limit);
     session.out.allow_pager();
     let columns = view::list_columns(&session.out.time_format(now));
     session.out.list("incident", &listed.items, &columns, now)?;
     if listed.items.is_empty() && session.out.is_text() {
-        session.out.note("no incidents");
+        session.out.note(&format!("no incidents{}", live.teams.suffix()));
         if !args.held && !client.target().is_pagerduty() {
-            let held = client.list::<Incident>(&request.with(param::HELD, "only"), 1).await;
+            let request = request.with(param::HELD, "only");
+            let held = live.teams.incidents(Purpose::ViewIncidents, &client, &request, 1).await;
             if held.is_ok_and(|held| !held.items.is_empty()) {
                 session.out.note("held incidents are not shown; add --held to list them");
             }

@@ -1,6 +1,7 @@
 //! The commands that `pd --help` lists under "Incidents", and their shared helpers.
 
 pub mod ack;
+mod batch;
 pub mod bulk;
 pub mod change;
 pub mod change_status;

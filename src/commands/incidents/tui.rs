@@ -8,21 +8,28 @@ use pd_client::{Client, Timeouts};
 use pd_tui::ExitReason;
 use pd_tui::config::File;
 use pd_tui::model::Settings;
+use pd_tui::model::read::Reference;
 use pd_tui::theme::{Theme, ThemeName};
 use ratatui::style::Color;
 
 use crate::error::{CliError, Exit};
-use crate::output::ColorMode;
+use crate::output::{ColorMode, escape};
 use crate::session::{Session, env};
+use crate::team_scope;
 
 /// How long to wait for the response to the stream's first request.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long looking up the team may delay the start.
+const TEAM_TIMEOUTS: Timeouts = Timeouts { attempt: Duration::from_secs(3), total: Duration::ZERO };
 
 const EXAMPLES: &str = "\
 Running `pd` with no arguments also opens the TUI, if you are in a terminal and a server is configured.
 
 Examples:
   $ pd tui
+
+  One team (press T to switch):
+  $ pd tui --team payments
 
   Read-only mode:
   $ pd tui --read-only
@@ -45,6 +52,12 @@ Press ? for key bindings. Save these options under `[tui]` in the contexts file,
 #[derive(Debug, Default, clap::Args)]
 #[command(after_long_help = help())]
 pub struct Args {
+    /// Start with this team, by name or ID [default: the context's team]
+    #[arg(long, value_name = "TEAM")]
+    team: Option<String>,
+    /// Ignore the context's default team
+    #[arg(short = 'A', long, conflicts_with = "team")]
+    all_teams: bool,
     /// Open in read-only mode
     #[arg(long)]
     read_only: bool,
@@ -77,7 +90,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         let hint = "run `pd list` to print open incidents";
         anyhow::bail!(CliError::usage("the TUI requires an interactive terminal", hint));
     }
-    let (mut client, mut settings) = prepare(session, &args, None)?;
+    let (mut client, mut settings) = prepare(session, &args, None).await?;
     loop {
         let name = match pd_tui::run(client.clone(), session.ids().clone(), settings.clone()).await? {
             ExitReason::Quit => return Ok(Exit::Ok),
@@ -85,7 +98,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             ExitReason::SwitchContext(name) => name,
         };
         // The terminal has been restored, so the new context's token command can prompt for a password.
-        match prepare(session, &args, Some(&name)) {
+        match prepare(session, &args, Some(&name)).await {
             Ok(other) => (client, settings) = other,
             Err(error) => settings.startup_error = Some(error.to_string()),
         }
@@ -94,8 +107,12 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 
 /// Builds the client and the settings. If `name` is given, uses the context with that name, and ignores any token
 /// that was supplied for the original context.
-fn prepare(session: &mut Session, args: &Args, name: Option<&str>) -> anyhow::Result<(Client, Settings)> {
-    let settings = settings(session, args, name)?;
+async fn prepare(
+    session: &mut Session,
+    args: &Args,
+    name: Option<&str>,
+) -> anyhow::Result<(Client, Settings)> {
+    let mut settings = settings(session, args, name)?;
     let target = match name {
         Some(name) => session.contexts()?.get(name)?.resolve()?,
         None => session.target()?,
@@ -103,7 +120,24 @@ fn prepare(session: &mut Session, args: &Args, name: Option<&str>) -> anyhow::Re
     // The client does not need to retry, because the TUI keeps reconnecting on its own and shows a banner while it
     // does.
     let timeouts = Timeouts { attempt: CONNECT_TIMEOUT, total: Duration::ZERO };
-    Ok((session.client_with(target, timeouts)?, settings))
+    let client = session.client_with(target, timeouts)?;
+    let lookup_client = client.with_timeouts(TEAM_TIMEOUTS);
+    // --team names a team on the original server, so it does not apply after a context switch.
+    if let Some(team) = args.team.as_ref().filter(|_| name.is_none()) {
+        settings.team = Some(Reference::of(&team_scope::find_team(&lookup_client, team).await?));
+    } else if !args.all_teams
+        && let Some(team) = team_scope::default_team(session, client.target().context.as_deref())?
+    {
+        // The TUI must open even if the server is down or the team has been renamed.
+        match team_scope::find_exact(&lookup_client, &team).await {
+            Ok(Some(team)) => settings.team = Some(Reference::of(&team)),
+            Ok(None) | Err(_) => {
+                settings.startup_error =
+                    Some(format!("cannot find default team `{}`; showing all teams", escape(&team)));
+            }
+        }
+    }
+    Ok((client, settings))
 }
 
 /// Builds the TUI settings. Command-line options override the contexts file, which overrides the defaults.
@@ -127,6 +161,7 @@ fn settings(session: &mut Session, args: &Args, name: Option<&str>) -> anyhow::R
         server,
         contexts,
         links,
+        team: None,
         startup_error: None,
         story: args.story.clone(),
         theme: Theme::of(theme).with_accent(accent),

@@ -4,13 +4,14 @@ mod jobs;
 mod notify;
 mod tracker;
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::time::Duration;
 
 use pd_base::kind::Kind;
 use pd_base::text;
 use pd_client::{Client, Error, Typed};
-use pd_wire::rest::incident::Incident;
+use pd_wire::rest::incident::{Incident, IncidentStatus};
 use serde::Serialize;
 
 use self::jobs::Jobs;
@@ -21,6 +22,7 @@ use crate::error::Exit;
 use crate::lookup;
 use crate::output::{Cell, Column, column, escape, shrinking, wide};
 use crate::session::Session;
+use crate::team_scope::{Purpose, TeamArgs, TeamScope};
 use crate::time_args::length;
 
 const EXAMPLES: &str = "\
@@ -47,6 +49,8 @@ pub struct Args {
     /// Filter by service name or ID (repeatable)
     #[arg(long, value_name = "SERVICE")]
     service: Vec<String>,
+    #[command(flatten)]
+    teams: TeamArgs,
     /// Filter by urgency
     #[arg(long, value_name = "URGENCY", value_parser = ["high", "low"])]
     urgency: Option<String>,
@@ -94,11 +98,18 @@ fn who(line: &Line) -> Cell {
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let services = lookup::ids(&client, Kind::Service, &args.service).await?;
+    let teams = args
+        .teams
+        .without_default_if(!services.is_empty())
+        .resolve_for(Purpose::ViewIncidents, session, &client)
+        .await?;
     let mut changes = Updates::new(&client, UpdateFilter { incidents: true, ..UpdateFilter::default() });
     let mut watch = IncidentWatcher {
         jobs: args.exec.map(|command| Jobs::new(command, args.exec_limit, session.clock().clone())),
         notify: args.notify,
         services,
+        teams,
+        in_scope: BTreeSet::new(),
         urgency: args.urgency,
         tracker: Tracker::default(),
     };
@@ -115,6 +126,9 @@ struct IncidentWatcher {
     tracker: Tracker,
     /// IDs of the services to show. If empty, all services are shown.
     services: Vec<String>,
+    teams: TeamScope,
+    /// The numbers of the open incidents that have been in the teams' scope.
+    in_scope: BTreeSet<u64>,
     urgency: Option<String>,
     notify: bool,
     jobs: Option<Jobs>,
@@ -156,6 +170,15 @@ impl IncidentWatcher {
     }
 
     fn observe(&mut self, session: &mut Session, incident: &Typed<Incident>) -> anyhow::Result<()> {
+        // The tracker first sees an incident when it enters the scope, so one that escalates to the user counts as new.
+        // It is then followed until it is resolved, although a resolved incident no longer names the user.
+        let was_in_scope = self.in_scope.remove(&incident.incident_number);
+        if !was_in_scope && !self.teams.shows(incident) {
+            return Ok(());
+        }
+        if incident.status != IncidentStatus::Resolved {
+            self.in_scope.insert(incident.incident_number);
+        }
         let changes = self.tracker.observe(incident);
         let matches_filter =
             self.urgency.as_deref().is_none_or(|urgency| urgency == incident.urgency.as_str())

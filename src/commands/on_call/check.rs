@@ -14,6 +14,7 @@ use super::email_relays::EmailRelays;
 use crate::error::Exit;
 use crate::output::{Tone, escape};
 use crate::session::Session;
+use crate::team_scope::{TeamArgs, TeamScope};
 use crate::time_args;
 
 const EXAMPLES: &str = "\
@@ -22,6 +23,9 @@ Examples:
 
   In CI, check six months ahead and fail on warnings:
   $ pd check --weeks 26 --strict
+
+  Only what one team's pages depend on:
+  $ pd check --team payments
 
   As JSON:
   $ pd check -o json
@@ -46,23 +50,27 @@ pub struct Args {
     /// Treat warnings as failures
     #[arg(long)]
     strict: bool,
+    #[command(flatten)]
+    teams: TeamArgs,
 }
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let request = endpoints::CHECK_COVERAGE.call().with(param::WEEKS, args.weeks);
+    let teams = args.teams.resolve(session, &client).await?;
+    let request = teams.add_to(&client, request).await?;
     let mut check = client.one::<Check>(&request).await?.into_inner();
     // If the relays cannot be tested, the rest of the check is still valid.
     if let Ok(relays) = EmailRelays::test(&client).await {
         relays.add_to(&mut check);
     }
     let now = session.now();
-    session.out.object("check", &check, |_| describe(&check, &args), now)?;
+    session.out.object("check", &check, |_| describe(&check, &args, &teams), now)?;
     let failed = check.problems > 0 || args.strict && check.warnings > 0;
     Ok(if failed { Exit::ProblemsFound } else { Exit::Ok })
 }
 
-fn describe(check: &Check, args: &Args) -> String {
+fn describe(check: &Check, args: &Args, teams: &TeamScope) -> String {
     let mut lines = Vec::new();
     let mut problems = check.problems;
     let mut warnings = check.warnings;
@@ -89,6 +97,7 @@ fn describe(check: &Check, args: &Args) -> String {
         count_of(check.schedules, "schedule"),
         count_of(check.users, "user")
     );
+    let teams = teams.suffix();
     let warning_count = count_of(warnings, "warning");
     let verdict = if problems > 0 {
         format!("{}, {warning_count}", count_of(problems, "problem"))
@@ -97,7 +106,7 @@ fn describe(check: &Check, args: &Args) -> String {
     } else {
         format!("{}; {warning_count}", Tone::Good.paint("ok: escalation policies always reach someone"))
     };
-    lines.push(format!("{verdict}; {scope}"));
+    lines.push(format!("{verdict}{teams}; {scope}"));
     lines.join("\n")
 }
 

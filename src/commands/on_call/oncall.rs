@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
-use pd_client::{Client, Typed};
+use pd_client::{Client, Listed, Typed};
 use pd_wire::rest::oncall::Oncall;
 use pd_wire::rest::reference::Reference;
 use pd_wire::rest::schedule::{Entry, Schedule};
@@ -17,6 +17,7 @@ use crate::incidents::view::names;
 use crate::lookup;
 use crate::output::{Cell, Column, Format, column, escape, shrinking};
 use crate::session::Session;
+use crate::team_scope::TeamArgs;
 use crate::time_args::ZoneArgs;
 
 const EXAMPLES: &str = "\
@@ -29,6 +30,9 @@ Examples:
 
   A user's shifts in the next four weeks:
   $ pd oncall --user ann --until 28d
+
+  For one team:
+  $ pd oncall --team payments
 
   As JSON:
   $ pd oncall --schedule primary -o json";
@@ -59,6 +63,8 @@ pub struct Args {
     /// Only your own shifts; the same as `--user me`
     #[arg(long)]
     me: bool,
+    #[command(flatten)]
+    teams: TeamArgs,
     /// Maximum number of entries
     #[arg(short = 'n', long, value_name = "COUNT", default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     limit: u32,
@@ -97,17 +103,31 @@ pub async fn run(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> 
     } else if let Some(until) = until {
         request = request.with(param::UNTIL, until.to_iso());
     }
-    for (name, kind, names) in [
-        (param::POLICY_IDS, Kind::Policy, &args.policy),
-        (param::SCHEDULE_IDS, Kind::Schedule, &args.schedule),
-        (param::USER_IDS, Kind::User, &args.user),
-    ] {
+    for (name, kind, names) in
+        [(param::SCHEDULE_IDS, Kind::Schedule, &args.schedule), (param::USER_IDS, Kind::User, &args.user)]
+    {
         for id in lookup::ids(&client, kind, names).await? {
             request = request.with(name, id);
         }
     }
-    let mut listed = client.list::<Oncall>(&request, args.limit as usize).await?;
-    if args.policy.is_empty() {
+    let is_specific = !(args.policy.is_empty() && args.schedule.is_empty() && args.user.is_empty());
+    let scope = args.teams.without_default_if(is_specific).resolve(session, &client).await?;
+    let mut policies = lookup::ids(&client, Kind::Policy, &args.policy).await?;
+    // PagerDuty's `/oncalls` has no team filter, so select the teams' policies.
+    if scope.is_limited() {
+        let owned = client.all(&scope.add_to(&client, endpoints::LIST_POLICIES.call()).await?).await?;
+        let owned = owned.into_iter().map(|policy| policy.into_inner().head.id);
+        policies = owned.filter(|id| policies.is_empty() || policies.contains(id)).collect();
+    }
+    for id in &policies {
+        request = request.with(param::POLICY_IDS, id);
+    }
+    let mut listed = if scope.is_limited() && policies.is_empty() {
+        Listed { items: Vec::new(), more: false }
+    } else {
+        client.list::<Oncall>(&request, args.limit as usize).await?
+    };
+    if args.policy.is_empty() && !scope.is_limited() {
         for id in lookup::ids(&client, Kind::Schedule, &args.schedule).await? {
             let unused = unused_schedule(&client, &id, since, until).await?;
             if let Some((name, _)) = unused.as_ref().filter(|_| session.out.is_text()) {
@@ -135,7 +155,7 @@ pub async fn run(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> 
             [only] if only == "me" => "you are not on call",
             _ => "none of these users is on call",
         };
-        session.out.note(message);
+        session.out.note(&format!("{message}{}", scope.suffix()));
     }
     if listed.more {
         session

@@ -14,7 +14,7 @@ use crate::configuration::apply;
 use crate::dry_run::DryRun;
 use crate::error::Exit;
 use crate::incidents::view::{labeled, names};
-use crate::object::{Deletion, Name, NamePart, Object, head, takes};
+use crate::object::{Deletion, Name, Object, TeamList, head, takes};
 use crate::output::{Cell, Column, TimeFormat, column, escape, shrinking, wide};
 use crate::references::UsedBy;
 use crate::session::Session;
@@ -76,7 +76,7 @@ enum Command {
     Create(Create),
     /// List escalation policies
     #[command(after_long_help = LIST_EXAMPLES)]
-    List(NamePart),
+    List(TeamList),
     /// Show an escalation policy and its levels
     #[command(after_long_help = SHOW_EXAMPLES, mut_arg("name", takes(Kind::Policy)))]
     Show(Name),
@@ -107,7 +107,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         Command::Change(command) => command.run(session).await,
         Command::Create(args) => create(session, args).await,
         Command::Level(command) => level::run(session, command).await,
-        Command::List(args) => POLICIES.list(session, args).await,
+        Command::List(args) => POLICIES.list_by_team(session, args).await,
         Command::Show(args) => POLICIES.show(session, &args).await,
         Command::Delete(args) => POLICIES.delete(session, &args).await,
     }

@@ -1,8 +1,8 @@
 //! `pd report`: reports on on-call load, response times per service, alert noise and SLOs.
 
+mod holidays;
 mod slo;
 
-use std::path::Path;
 use std::time::Duration;
 
 use jiff::ToSpan as _;
@@ -17,12 +17,13 @@ use pd_wire::{endpoints, param};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use self::holidays::HolidayArgs;
 use crate::arguments::YesOrNo;
 use crate::error::{CliError, Exit};
-use crate::input::file_or_stdin;
 use crate::lookup;
 use crate::output::{Cell, Column, column, escape, shrinking};
 use crate::session::{Session, find_incident};
+use crate::team_scope::TeamArgs;
 use crate::time_args::{self, Direction, ZoneArgs};
 
 /// The timeouts for a report request. They are long, because the server reads every incident in the period.
@@ -31,6 +32,8 @@ const TIMEOUTS: Timeouts = Timeouts { attempt: Duration::from_secs(120), total: 
 const PEOPLE_EXAMPLES: &str = "\
 Examples:
   $ pd report people --month last --holidays holidays.ics -o csv
+  $ pd report people --holidays-for Europe/Berlin=de.ics,America/New_York=us.ics
+  $ pd report people --team payments --holiday-calendar holidays
   $ pd report people --since 2026-01-01 --schedule primary --night 20-8";
 
 /// Report on on-call load, services, alert noise and SLOs
@@ -89,9 +92,8 @@ struct People {
     /// Hours that count as night
     #[arg(long, value_name = "HOURS", default_value = "22:00-06:00")]
     night: String,
-    /// Public holidays, as iCalendar files or dates such as 2026-12-25 (comma-separated)
-    #[arg(long, value_name = "FILE|DATE", value_delimiter = ',')]
-    holidays: Vec<String>,
+    #[command(flatten)]
+    holidays: HolidayArgs,
 }
 
 #[derive(Debug, clap::Args)]
@@ -101,6 +103,8 @@ struct ReportScope {
     /// Only count incidents for these services
     #[arg(long, value_name = "SERVICE")]
     service: Vec<String>,
+    #[command(flatten)]
+    teams: TeamArgs,
 }
 
 #[derive(Debug, clap::Args)]
@@ -173,14 +177,12 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         Command::Promise(period) => slo::run(session, &client, period.or_this_month()).await,
         Command::Noise(scope) => scope.print(session, &client, endpoints::REPORT_NOISE.call(), &NOISE).await,
         Command::People(People { mut of, schedule, night, holidays }) => {
-            let read = |value: String| {
-                if value.parse::<Date>().is_ok() { Ok(value) } else { file_or_stdin(Path::new(&value)) }
-            };
-            let holidays = holidays.into_iter().map(read).collect::<Result<_, _>>()?;
-            let times = WorkingTimes { night: Some(time_args::hours(&night)?), holidays };
-            let mut request = endpoints::REPORT_PEOPLE.send(times);
+            let night = Some(time_args::hours(&night)?);
             of.period = of.period.or_this_month();
+            of.teams = of.teams.without_default_if(!schedule.is_empty());
             let shifts = of.period.add_to(session, endpoints::LIST_SHIFTS.call())?;
+            let times = WorkingTimes { night, ..holidays.read(&client, &shifts).await? };
+            let mut request = endpoints::REPORT_PEOPLE.send(times);
             for id in super::shifts::ids_during(&client, Kind::Schedule, &schedule, &shifts).await? {
                 request = request.with(param::SCHEDULE_IDS, id);
             }
@@ -235,6 +237,8 @@ impl ReportScope {
         columns: &[Column<Row>],
     ) -> anyhow::Result<Exit> {
         let request = with_services(client, request, &self.service).await?;
+        let scope = self.teams.without_default_if(!self.service.is_empty()).resolve(session, client).await?;
+        let request = scope.add_to(client, request).await?;
         print(session, client, request, &self.period, columns, "no data for this period").await
     }
 }

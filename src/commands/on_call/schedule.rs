@@ -20,7 +20,7 @@ use crate::edit;
 use crate::error::Exit;
 use crate::incidents::view::names;
 use crate::lookup;
-use crate::object::{Deletion, NamePart, Object, takes};
+use crate::object::{Deletion, Object, TeamList, takes};
 use crate::output::{Cell, Column, TimeFormat, Tone, column, escape, shrinking};
 use crate::references::UsedBy;
 use crate::session::Session;
@@ -87,7 +87,7 @@ Examples:
 enum Command {
     /// List schedules
     #[command(after_long_help = LIST_EXAMPLES)]
-    List(NamePart),
+    List(TeamList),
     Show(Show),
     Export(export::Export),
     Create(create::Create),
@@ -114,7 +114,7 @@ const SCHEDULES: Object<Schedule> =
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
         Command::Change(command) => command.run(session).await,
-        Command::List(args) => SCHEDULES.list(session, args).await,
+        Command::List(args) => SCHEDULES.list_by_team(session, args).await,
         Command::Show(args) => show(session, args).await,
         Command::Export(args) => export::run(session, args).await,
         Command::Create(args) => create::create(session, args).await,

@@ -21,7 +21,7 @@ use crate::arguments::{role_cell, role_label};
 use crate::edit;
 use crate::error::Exit;
 use crate::incidents::view::names;
-use crate::object::{Deletion, Name, NamePart, Object, head, takes, title};
+use crate::object::{Deletion, Name, Object, TeamList, head, takes, title};
 use crate::output::{Cell, Column, TimeFormat, Tone, column, escape, shrinking, wide};
 use crate::session::Session;
 
@@ -50,7 +50,7 @@ enum Command {
     /// List users
     #[command(after_long_help = LIST_EXAMPLES)]
     #[command(mut_arg("part", |part| part.help("Only list users whose name or email contains this text")))]
-    List(NamePart),
+    List(TeamList),
     /// Show a user with their contact methods and notification rules
     #[command(after_long_help = SHOW_EXAMPLES)]
     #[command(mut_arg("name", |name| takes(Kind::User)(name).help(NAME_HELP)))]
@@ -100,7 +100,7 @@ const USERS: Object<User> = Object {
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
-        Command::List(args) => USERS.list(session, args).await,
+        Command::List(args) => USERS.list_by_team(session, args).await,
         Command::Show(args) => USERS.show(session, &args).await,
         Command::Create(args) => create::run(session, args).await,
         Command::Invite(args) => invite::invite(session, args).await,

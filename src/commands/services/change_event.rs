@@ -13,6 +13,7 @@ use crate::incidents::view::names;
 use crate::lookup;
 use crate::output::{Cell, Column, column, escape, shrinking, wide};
 use crate::session::Session;
+use crate::team_scope::TeamArgs;
 
 /// Record and list deployments and other changes
 ///
@@ -32,6 +33,8 @@ enum Command {
         /// Filter by service
         #[arg(long, value_name = "SERVICE")]
         service: Option<String>,
+        #[command(flatten)]
+        teams: TeamArgs,
         /// Maximum number of changes
         #[arg(long, default_value_t = 30)]
         limit: usize,
@@ -80,22 +83,23 @@ const COLUMNS: [Column<ChangeEvent>; 5] = [
 ];
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
-    let (service, limit) = match args.command {
+    let (service, teams, limit) = match args.command {
         Command::Add(args) => return add(session, args).await,
         Command::Show { id } => {
             let change = session.client().await?.one(&endpoints::GET_CHANGE_EVENT.call_at(&id)).await?;
             return session.show_row(KIND, &change, &COLUMNS);
         }
-        Command::List { service, limit } => (service, limit),
+        Command::List { service, teams, limit } => (service, teams, limit),
     };
     let client = session.client().await?;
+    let scope = teams.without_default_if(service.is_some()).resolve(session, &client).await?;
     let request = match service {
         Some(name) => {
             endpoints::LIST_SERVICE_CHANGE_EVENTS.call_at(&lookup::id(&client, Kind::Service, &name).await?)
         }
         None => endpoints::LIST_CHANGE_EVENTS.call(),
     };
-    let found = client.list(&request, limit).await?;
+    let found = client.list(&scope.add_to(&client, request).await?, limit).await?;
     session.list(KIND, &found.items, &COLUMNS, "no changes")
 }
 

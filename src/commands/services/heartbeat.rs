@@ -17,6 +17,7 @@ use crate::lookup;
 use crate::object::{Name, Object, Removal, takes};
 use crate::output::{Cell, Column, Fit, TimeFormat, Tone, column, escape, shrinking, wide};
 use crate::session::Session;
+use crate::team_scope::TeamArgs;
 use crate::time_args::{ZoneArgs, length};
 
 const CREATE_EXAMPLES: &str = "\
@@ -84,6 +85,8 @@ struct List {
     /// Filter by service name or ID
     #[arg(long, value_name = "SERVICE")]
     service: Option<String>,
+    #[command(flatten)]
+    teams: TeamArgs,
 }
 
 #[derive(Debug, clap::Subcommand)]
@@ -200,7 +203,8 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
 
 async fn list(session: &mut Session, args: List) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let mut request = endpoints::LIST_HEARTBEATS.call();
+    let scope = args.teams.without_default_if(args.service.is_some()).resolve(session, &client).await?;
+    let mut request = scope.add_to(&client, endpoints::LIST_HEARTBEATS.call()).await?;
     if let Some(service) = &args.service {
         request = request.with(param::SERVICE_IDS, lookup::id(&client, Kind::Service, service).await?);
     }

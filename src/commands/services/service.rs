@@ -23,7 +23,7 @@ use crate::dry_run::DryRun;
 use crate::error::Exit;
 use crate::incidents::still_paging;
 use crate::incidents::view::{headline, labeled, names, time_cell};
-use crate::object::{Deletion, Name, NamePart, Object, created_line, head, takes, title, with_field};
+use crate::object::{Deletion, Name, Object, TeamList, created_line, head, takes, title, with_field};
 use crate::output::{Cell, Column, TimeFormat, Tone, column, escape, shrinking, span, wide};
 use crate::session::Session;
 use crate::time_args::length;
@@ -111,7 +111,7 @@ struct Named {
 enum Command {
     /// List services
     #[command(after_long_help = LIST_EXAMPLES)]
-    List(NamePart),
+    List(TeamList),
     /// Show a service with its escalation policy, integrations and dependencies
     #[command(after_long_help = SHOW_EXAMPLES, mut_arg("name", takes(Kind::Service)))]
     Show(Name),
@@ -157,7 +157,7 @@ fn status(service: &Service) -> Cell {
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
         Command::Change(command) => command.run(session).await,
-        Command::List(args) => SERVICES.list(session, args).await,
+        Command::List(args) => SERVICES.list_by_team(session, args).await,
         Command::Show(args) => show(session, &args).await,
         Command::Create(args) => create(session, args).await,
         Command::Disable(args) => set_status(session, args, "disabled").await,

@@ -115,10 +115,10 @@ impl Operation {
     }
 
     /// Returns the confirmation prompt, as in `acknowledge 17 incidents, including P1 #4?`.
-    pub(crate) fn question(&self, targets: &[Target]) -> String {
+    pub(crate) fn question(&self, targets: &[Target], other_teams: &str) -> String {
         let p1s = targets.iter().filter(|target| target.is_p1 && targets.len() > 1);
         let p1s: Vec<u64> = p1s.map(|target| target.number).collect();
-        format!("{}{}?", self.description(targets), including_p1(&p1s))
+        format!("{}{}{other_teams}?", self.description(targets), including_p1(&p1s))
     }
 
     /// Whether the server can undo this operation.
@@ -206,6 +206,14 @@ pub struct PartialResult {
     pub batch: u64,
     pub targets: Vec<Target>,
     pub incidents: Vec<Incident>,
+    pub denials: Vec<Denial>,
+}
+
+/// An incident that the user may not change, with the server's message.
+#[derive(Clone, Debug)]
+pub struct Denial {
+    pub number: u64,
+    pub reason: String,
 }
 
 impl ActionQueue {

@@ -120,7 +120,7 @@ impl Service {
                 name,
                 status: clean(&service.status),
                 policy: Reference::of(&service.escalation_policy),
-                teams: service.teams.iter().take(20).map(Reference::of).collect(),
+                teams: service.teams.iter().map(Reference::of).collect(),
                 last_incident_at: time(service.last_incident_timestamp.as_deref()),
             }
         };
@@ -234,7 +234,6 @@ impl Data {
 
     /// Adds an incident to the counts, or removes it if `delta` is negative.
     pub fn count(&mut self, incident: &Incident, delta: isize) {
-        use super::incident::Status;
         self.service_counts.count(incident, delta);
         let is_requested = incident.responder(self.me()).is_some_and(Responder::is_pending);
         if delta > 0 && is_requested && incident.status.is_open() {
@@ -242,18 +241,29 @@ impl Data {
         } else {
             self.requests.remove(&incident.number);
         }
+        self.counts.add(incident, delta);
+    }
+}
+
+impl Counts {
+    pub(crate) fn open(self) -> usize {
+        self.triggered + self.acknowledged + self.held
+    }
+
+    pub(super) fn add(&mut self, incident: &Incident, delta: isize) {
+        use super::incident::Status;
         let counter = match incident.status {
-            Status::Triggered => &mut self.counts.triggered,
-            Status::Acknowledged | Status::Snoozed => &mut self.counts.acknowledged,
-            Status::Held => &mut self.counts.held,
+            Status::Triggered => &mut self.triggered,
+            Status::Acknowledged | Status::Snoozed => &mut self.acknowledged,
+            Status::Held => &mut self.held,
             Status::Resolved => return,
         };
         *counter = counter.saturating_add_signed(delta);
         if incident.is_unreached {
-            self.counts.unreached = self.counts.unreached.saturating_add_signed(delta);
+            self.unreached = self.unreached.saturating_add_signed(delta);
         }
         if incident.is_p1() {
-            self.counts.p1 = self.counts.p1.saturating_add_signed(delta);
+            self.p1 = self.p1.saturating_add_signed(delta);
         }
     }
 }

@@ -57,6 +57,7 @@ pub enum ChoicePurpose {
     Page,
     Schedule(ShiftTask),
     AcceptCover,
+    Team,
 }
 
 /// The task for which the user is choosing a schedule.
@@ -76,6 +77,7 @@ impl ChoicePurpose {
             Self::Lead(_) => &[User],
             Self::Page => &[User, Team, Service, Policy],
             Self::Schedule(_) => &[Schedule],
+            Self::Team => &[Team],
             Self::AcceptCover => &[CoverRequest],
         }
     }
@@ -90,6 +92,7 @@ impl ChoicePurpose {
             Self::Schedule(ShiftTask::Override) => "take over on call for".to_owned(),
             Self::Schedule(ShiftTask::RequestCover) => "request cover for".to_owned(),
             Self::Schedule(ShiftTask::HandoffNote) => "handoff note for".to_owned(),
+            Self::Team => "switch team".to_owned(),
             Self::AcceptCover => "cover for".to_owned(),
         }
     }
@@ -100,6 +103,7 @@ impl ChoicePurpose {
             Self::Assign(_) | Self::Lead(_) | Self::Responders(_) | Self::Page => "users",
             Self::Priority(_) => "priorities",
             Self::Schedule(_) => "schedules",
+            Self::Team => "teams",
             Self::AcceptCover => "open cover requests",
         }
     }

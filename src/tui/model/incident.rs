@@ -51,6 +51,7 @@ pub struct Incident {
     pub is_high_urgency: bool,
     pub service: Reference,
     pub policy: Reference,
+    pub teams: Vec<Reference>,
     pub level: u8,
     /// Whether the escalation policy is known to have no level after the current one.
     pub is_on_last_level: bool,
@@ -170,6 +171,7 @@ impl Incident {
             is_high_urgency: raw.urgency != Urgency::Low,
             service: Reference::of(&raw.service),
             policy: Reference::of(&raw.escalation_policy),
+            teams: raw.teams.iter().map(Reference::of).collect(),
             level: raw.current_escalation_level,
             is_on_last_level: (1..=raw.current_escalation_level.into()).contains(&raw.escalation_levels),
             assignees: assignments.map(|assignment| Reference::of(&assignment.assignee)).collect(),

@@ -11,6 +11,7 @@ use strum::{IntoStaticStr, VariantArray};
 
 use super::filter::Filter;
 use super::incident::{Incident, Status};
+use super::read::Reference;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, IntoStaticStr, VariantArray)]
 #[strum(serialize_all = "lowercase")]
@@ -64,6 +65,8 @@ pub struct List {
     pub sort: Sort,
     pub show_resolved: bool,
     pub only_mine: bool,
+    /// The selected team, or `None` for all teams.
+    pub team: Option<Reference>,
     /// Numbers of the shown incidents, in order.
     pub rows: Vec<u64>,
     /// The number of the incident under the cursor.
@@ -88,9 +91,19 @@ pub struct HiddenChanges {
 }
 
 impl List {
+    /// Whether the incident belongs to the selected team or to the user, whose own pages are never hidden.
+    pub(crate) fn is_in_scope(&self, incident: &Incident) -> bool {
+        self.includes_team(&incident.teams) || incident.is_mine()
+    }
+
+    pub(crate) fn includes_team(&self, owners: &[Reference]) -> bool {
+        self.team.as_ref().is_none_or(|team| owners.iter().any(|owner| owner.id == team.id))
+    }
+
     fn shows(&self, incident: &Incident) -> bool {
         (incident.status != Status::Resolved || self.show_resolved)
             && (incident.is_mine() || !self.only_mine)
+            && self.is_in_scope(incident)
             && self.filter.matches(incident)
     }
 

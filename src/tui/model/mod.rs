@@ -17,6 +17,7 @@ pub mod read;
 pub(crate) mod service_counts;
 pub(crate) mod settings;
 pub(crate) mod summary;
+mod team;
 
 use pd_base::time::Timestamp;
 use pd_client::times;
@@ -170,7 +171,7 @@ impl Model {
             screen: Screen::default(),
             focus: Focus::default(),
             expanded: Expanded::default(),
-            list: List::default(),
+            list: List { team: settings.team.clone(), ..List::default() },
             timelines: Timelines::default(),
             detail: None,
             overlay: None,

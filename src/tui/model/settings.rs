@@ -8,6 +8,7 @@ use pd_base::zone::Zone;
 use ratatui::style::Color;
 
 use super::oncall_data::TimeRange;
+use super::read::Reference;
 use crate::keys::Keymap;
 use crate::theme::{Theme, ThemeName};
 
@@ -17,6 +18,8 @@ pub struct Settings {
     pub server: String,
     /// Names of all contexts.
     pub contexts: Vec<String>,
+    /// The team to show at first.
+    pub team: Option<Reference>,
     pub theme: Theme,
     /// The context's accent color.
     pub accent: Option<Color>,
@@ -40,6 +43,7 @@ impl Default for Settings {
         Self {
             server: "default".to_owned(),
             contexts: Vec::new(),
+            team: None,
             theme: Theme::of(ThemeName::Default),
             accent: None,
             icons: true,

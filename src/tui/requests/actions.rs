@@ -24,7 +24,7 @@ use pd_wire::rest::undo::Undo;
 use super::{BACKOFF, error_text};
 use crate::message::{Message, Outcome, Receipt};
 use crate::model::Incident;
-use crate::model::action_queue::{Operation, QueuedAction, Target};
+use crate::model::action_queue::{Denial, Operation, QueuedAction, Target};
 use crate::model::form::{Choice, ChoiceKind};
 use crate::model::incident::Responder;
 use crate::model::oncall_data::Shift;
@@ -33,8 +33,8 @@ use crate::model::read::Reference;
 use crate::text::clean;
 
 pub(crate) async fn send_action(client: Client, ids: SharedIds, queued: QueuedAction) -> Message {
-    let outcome = match perform(&client, &queued).await {
-        Ok(receipt) => Outcome::Done(receipt),
+    let outcome = match perform_permitted(&client, &queued).await {
+        Ok(outcome) => outcome,
         Err(error) if error.is_unavailable() => {
             let retry_in = BACKOFF.after(queued.tries).next_pause(&*ids);
             Outcome::Unreachable { reason: error.to_string(), retry_in }
@@ -42,6 +42,52 @@ pub(crate) async fn send_action(client: Client, ids: SharedIds, queued: QueuedAc
         Err(error) => Outcome::Failed(error_text(&error)),
     };
     Message::ActionResult { ticket: queued.ticket, outcome }
+}
+
+/// The server denies a whole request because of a single incident. In that case, this finds the permitted incidents
+/// with dry runs and changes them in one request, so that an undo reverts all of them.
+async fn perform_permitted(client: &Client, queued: &QueuedAction) -> Result<Outcome, Error> {
+    // A merge is one change to the incident that is kept, so it is never applied in part.
+    let is_bulk = queued.targets.len() > 1 || queued.batch != queued.ticket;
+    let can_split = is_bulk && !matches!(queued.action, Operation::Merge(_));
+    match perform(client, queued).await {
+        Err(error) if error.is_denied() && can_split => {}
+        result => return result.map(Outcome::Done),
+    }
+    let mut permitted = QueuedAction { targets: Vec::new(), ..queued.clone() };
+    // A different request needs a different key. Notes are sent one by one, and some may have been added already.
+    if !matches!(queued.action, Operation::Note(_)) {
+        permitted.key += "-permitted";
+    }
+    let mut denials = Vec::new();
+    for target in &queued.targets {
+        match client.dry_run(single_request(&queued.action, target)).await {
+            Err(error) if error.is_denied() => {
+                denials.push(Denial { number: target.number, reason: error_text(&error) })
+            }
+            Err(error) if error.is_unavailable() => return Err(error),
+            _ => permitted.targets.push(target.clone()),
+        }
+    }
+    let receipt = if permitted.targets.is_empty() {
+        Receipt::Incidents(Vec::new())
+    } else {
+        perform(client, &permitted).await?
+    };
+    Ok(Outcome::PartlyDenied(Box::new(receipt), denials))
+}
+
+/// Builds the request that applies a bulk operation to one of its incidents.
+fn single_request(operation: &Operation, target: &Target) -> Request {
+    match operation {
+        Operation::Snooze(seconds) => Request::from(
+            &endpoints::SNOOZE_INCIDENT.send_to(&target.id, wire::Snooze { duration: *seconds }),
+        ),
+        Operation::Note(content) => Request::from(
+            &endpoints::CREATE_NOTE.send_to(&target.id, One(NoteCreate { content: content.clone() })),
+        ),
+        _ => Request::from(&endpoints::UPDATE_INCIDENTS.send(Many(vec![incident_update(operation, target)]))),
+    }
 }
 
 /// Sends a queued action to the server. Every request carries the action's idempotency key, so retries are safe.

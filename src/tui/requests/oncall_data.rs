@@ -9,6 +9,7 @@ use pd_client::{Client, Error};
 use pd_wire::rest::schedule as wire;
 use pd_wire::{endpoints, param};
 
+use super::for_team;
 use crate::message::Message;
 use crate::model::oncall_data::{
     OnCallResponse, POLICIES_MAX, Policy, SCHEDULES_MAX, Schedule, ScheduleResult, TimeRange,
@@ -24,21 +25,33 @@ const PAUSE_MIN: Duration = Duration::from_secs(1);
 pub(crate) async fn load_oncall_data(
     client: Client,
     ids: SharedIds,
+    team: Option<Reference>,
     window: TimeRange,
     tries: u32,
 ) -> Message {
-    let result = load(&client, window)
+    let result = load(&client, team.as_ref(), window)
         .await
         .map_err(|error| (clean(&error.to_string()), BACKOFF.after(tries).next_pause(&*ids).max(PAUSE_MIN)));
     Message::OnCallData { window, result }
 }
 
-async fn load(client: &Client, window: TimeRange) -> Result<OnCallResponse, Error> {
-    let policies = client.list(&endpoints::LIST_POLICIES.call(), POLICIES_MAX).await?;
-    let listed = client.list(&endpoints::LIST_SCHEDULES.call(), SCHEDULES_MAX).await?;
+async fn load(client: &Client, team: Option<&Reference>, window: TimeRange) -> Result<OnCallResponse, Error> {
+    let policies = client.list(&for_team(endpoints::LIST_POLICIES.call(), team), POLICIES_MAX).await?;
+    let policies: Vec<Policy> = policies.items.iter().map(|policy| Policy::read(policy)).collect();
+    let listed = client.list(&for_team(endpoints::LIST_SCHEDULES.call(), team), SCHEDULES_MAX).await?;
+    let mut wanted =
+        Vec::from_iter(listed.items.iter().map(|schedule| Reference::named(&schedule.head, &schedule.name)));
+    // A team's policies may also page schedules that it does not own.
+    if team.is_some() {
+        for target in policies.iter().flat_map(|policy| &policy.levels).flatten() {
+            if target.is_schedule && !wanted.contains(&target.who) {
+                wanted.push(target.who.clone());
+            }
+        }
+    }
+    let more = listed.more || wanted.len() > SCHEDULES_MAX;
     let mut schedules = Vec::new();
-    for schedule in &listed.items {
-        let schedule = Reference::named(&schedule.head, &schedule.name);
+    for schedule in wanted.into_iter().take(SCHEDULES_MAX) {
         let request = endpoints::GET_SCHEDULE
             .call_at(&schedule.id)
             .with(param::SINCE, window.from.to_iso())
@@ -55,6 +68,5 @@ async fn load(client: &Client, window: TimeRange) -> Result<OnCallResponse, Erro
             }
         }
     }
-    let policies = policies.items.iter().map(|policy| Policy::read(policy)).collect();
-    Ok(OnCallResponse { schedules, policies, more: listed.more })
+    Ok(OnCallResponse { schedules, policies, more })
 }

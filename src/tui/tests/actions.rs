@@ -250,3 +250,17 @@ fn pasted_text_never_triggers_actions() {
     tui.send(Message::Paste("di\x1bsk".into()));
     assert!(tui.model.filter().text().starts_with("di"));
 }
+
+#[test]
+fn partly_denied_action_reports_changed_and_denied_incidents() {
+    let mut tui = Harness::new(160, 24);
+    let action = tui.press("<ctrl-a>ry").actions().remove(0);
+    let (first, others) = action.targets.split_first().unwrap();
+    let receipt = Receipt::Incidents(vec![tui.model.data.incidents[&first.number].clone()]);
+    let deny = |number| crate::model::action_queue::Denial { number, reason: "ask team payments".to_owned() };
+    let denials = others.iter().map(|target| deny(target.number)).collect();
+    respond(&mut tui, &action, Outcome::PartlyDenied(Box::new(receipt), denials));
+    let expected =
+        format!("! resolved #{}; {} incidents denied: ask team payments", first.number, others.len());
+    assert!(tui.screen().contains(&expected), "{}", tui.screen());
+}

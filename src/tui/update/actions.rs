@@ -5,7 +5,7 @@ use super::{forms, report};
 use crate::keys::{Action, Key};
 use crate::message::{Command, Outcome, Receipt};
 use crate::model::action_queue::{
-    Operation, PartialResult, QUEUED_ACTIONS_MAX, QueuedAction, TARGETS_MAX, Target, describe_targets,
+    Denial, Operation, PartialResult, QUEUED_ACTIONS_MAX, QueuedAction, TARGETS_MAX, Target, describe_targets,
 };
 use crate::model::form::ChoicePurpose;
 use crate::model::incident::Responder;
@@ -219,11 +219,8 @@ pub(super) fn handle_result(model: &mut Model, ticket: u64, outcome: Outcome) {
             model.actions.retry_later(ticket, model.now, retry_in);
             model.show_error(format!("server unreachable, will retry: {}", clean(&reason)));
         }
-        Outcome::Done(receipt) => {
-            let Some(queued) = model.actions.complete(ticket) else { return };
-            reload_affected(model, &queued);
-            show_result(model, queued, receipt);
-        }
+        Outcome::Done(receipt) => complete(model, ticket, receipt, Vec::new()),
+        Outcome::PartlyDenied(receipt, denials) => complete(model, ticket, *receipt, denials),
         Outcome::Failed(reason) => {
             let Some(queued) = model.actions.complete(ticket) else { return };
             let what = queued.action.description(&queued.targets);
@@ -250,27 +247,38 @@ fn reload_affected(model: &mut Model, queued: &QueuedAction) {
     }
 }
 
-fn show_result(model: &mut Model, queued: QueuedAction, mut receipt: Receipt) {
+/// Removes an action from the queue and shows its result.
+fn complete(model: &mut Model, ticket: u64, mut receipt: Receipt, mut denials: Vec<Denial>) {
+    let Some(queued) = model.actions.complete(ticket) else { return };
+    reload_affected(model, &queued);
     let QueuedAction { action, mut targets, batch, .. } = queued;
+    targets.retain(|target| !denials.iter().any(|denial| denial.number == target.number));
     if let Receipt::Incidents(incidents) = &mut receipt {
         if let Some(earlier) = model.actions.partial.take().filter(|earlier| earlier.batch == batch) {
             targets.splice(0..0, earlier.targets);
             incidents.splice(0..0, earlier.incidents);
+            denials.splice(0..0, earlier.denials);
         }
         if model.actions.queue.front().is_some_and(|next| next.batch == batch) {
             model.actions.partial =
-                Some(PartialResult { batch, targets, incidents: std::mem::take(incidents) });
+                Some(PartialResult { batch, targets, incidents: std::mem::take(incidents), denials });
             return;
         }
     }
-    let report = report::build(model, &action, &targets, receipt);
+    let denied = report::denied(&denials);
+    if targets.is_empty() && !denied.is_empty() {
+        return model.show_error(format!("nothing changed; {}", denied.join("; ")));
+    }
+    let mut report = report::build(model, &action, &targets, receipt);
+    report.warnings.extend(denied);
     let mut text = report.text;
     for warning in &report.warnings {
         text += &format!("; {warning}");
     }
     // The server can undo only the last request. A large action is split into several requests, so an undo would
     // revert only part of it.
-    let can_undo = action.can_be_undone() && report.has_changed && targets.len() <= TARGETS_MAX;
+    let can_undo =
+        action.can_be_undone() && report.has_changed && targets.len() + denials.len() <= TARGETS_MAX;
     if let Some(key) = model.settings.keymap.first(Action::Undo).filter(|_| can_undo) {
         text += &format!(" ({key} to undo)");
     }

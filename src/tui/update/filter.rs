@@ -4,6 +4,7 @@ use crossterm::event::{KeyCode, KeyEvent};
 use tui_input::Input;
 
 use crate::model::picker::edit;
+use crate::model::read::Reference;
 use crate::model::{Filter, Model, Overlay};
 
 pub(super) fn open(model: &mut Model) {
@@ -67,6 +68,19 @@ pub(super) fn set(model: &mut Model, filter: Filter) {
         model.list.filter = filter;
         rebuild(model);
     }
+}
+
+/// Limits the screens to one team, or shows all teams.
+pub(super) fn set_team(model: &mut Model, team: Option<Reference>) {
+    model.show_message(match &team {
+        Some(team) => format!("showing team {} and your own incidents", team.name),
+        None => "showing all teams".to_owned(),
+    });
+    model.list.team = team;
+    model.data.wants_resolved = model.list.show_resolved;
+    model.oncall_data.open = None;
+    model.oncall_data.mark_outdated();
+    rebuild(model);
 }
 
 /// Rebuilds the incident list.

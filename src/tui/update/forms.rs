@@ -4,7 +4,7 @@ use crossterm::event::{KeyCode, KeyEvent};
 use pd_wire::rest::incident::ConferenceBridgeUpdate;
 use tui_input::Input;
 
-use super::{actions, shifts};
+use super::{actions, filter, shifts};
 use crate::message::{Command, Hint};
 use crate::model::action_queue::{Operation, QueuedAction, Target};
 use crate::model::form::{Choice, ChoiceKind, ChoicePurpose, Chooser, Prompt, TextPurpose};
@@ -16,6 +16,10 @@ const RECIPIENTS_MAX: usize = 4;
 
 pub(super) fn choose(model: &mut Model, purpose: ChoicePurpose, commands: &mut Vec<Command>) {
     if !matches!(model.connection, ConnectionState::Live) {
+        // The teams cannot be listed, but the user must still be able to see everything that has been loaded.
+        if purpose == ChoicePurpose::Team && model.list.team.is_some() {
+            return filter::set_team(model, None);
+        }
         return model.show_error(format!("offline: cannot list {}", purpose.noun()));
     }
     commands.push(Command::Choices(purpose.kinds()));
@@ -30,7 +34,9 @@ pub(super) fn choices_loaded(model: &mut Model, kinds: &[ChoiceKind], result: Re
     let noun = chooser.purpose.noun();
     match result {
         Err(reason) => model.show_error(format!("cannot list {noun}: {}", clean(&reason))),
-        Ok(choices) if choices.is_empty() => model.show_message(format!("there are no {noun}")),
+        Ok(choices) if choices.is_empty() && chooser.purpose != ChoicePurpose::Team => {
+            model.show_message(format!("there are no {noun}"))
+        }
         Ok(choices) => {
             chooser.picker.choices = entries(model, &chooser.purpose, choices);
             chooser.picker.apply_filter();
@@ -52,6 +58,11 @@ fn entries(
         }
         ChoicePurpose::Page | ChoicePurpose::Responders(_) => {
             choices.sort_by_key(|choice| Some(choice.reference.id.as_str()) == model.data.me());
+        }
+        ChoicePurpose::Team => {
+            choices.sort_by_key(|team| !model.is_member_of(&team.reference.id));
+            let teams = choices.into_iter().map(|team| (team.reference.name.clone(), Some(team)));
+            return [("(all teams)".to_owned(), None)].into_iter().chain(teams).collect();
         }
         ChoicePurpose::Schedule(_) => {
             let own = shifts::own_schedules(model);
@@ -133,6 +144,7 @@ fn apply_choices(
             actions::confirm_or_queue(model, Operation::SetPriority(reference), targets, None);
         }
         (ChoicePurpose::Lead(target), _) => actions::queue(model, &Operation::SetLead(reference), &[target]),
+        (ChoicePurpose::Team, _) => filter::set_team(model, reference),
         (_, None) => {}
         (ChoicePurpose::Assign(targets), Some(first)) => {
             let operation = if first.kind == ChoiceKind::Policy {

@@ -91,6 +91,7 @@ pub(super) fn perform(model: &mut Model, action: Action, key: Option<Key>, comma
             model.data.wants_resolved = model.list.show_resolved;
         }),
         A::Mine => arrange(model, |model| model.list.only_mine = !model.list.only_mine),
+        A::Team => forms::choose(model, ChoicePurpose::Team, commands),
         A::Unfold => browse::unfold(model),
         A::Expand => model.expanded = next_variant(model.expanded),
         A::Wider => model.show_message("zoom is only available on the on-call screen"),

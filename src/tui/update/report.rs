@@ -1,13 +1,16 @@
 //! Builds the message that is shown after an action. The message is based on the server's response, not on what was
 //! requested.
 
+use std::collections::BTreeMap;
+
 use pd_base::text::count_of;
 use pd_base::time::Timestamp;
+use pd_client::names::shorten;
 use pd_wire::rest::shifts::Effect;
 use pd_wire::rest::status_update::Recipients;
 
 use crate::message::Receipt;
-use crate::model::action_queue::{Operation, Target, describe_numbers, describe_targets};
+use crate::model::action_queue::{Denial, Operation, Target, describe_numbers, describe_targets};
 use crate::model::form::{Choice, ChoiceKind};
 use crate::model::incident::Responder;
 use crate::model::oncall_data::TimeRange;
@@ -16,6 +19,7 @@ use crate::model::{Incident, Model, Status};
 use crate::text::clean;
 
 const RECIPIENTS_MAX: usize = 4;
+const DENIAL_REASONS_MAX: usize = 2;
 
 pub(super) struct Report {
     pub(super) text: String,
@@ -51,6 +55,18 @@ impl Report {
             &format!("no working contact method for {}", names(&unreachable)),
         )
     }
+}
+
+/// Describes the denied incidents, grouped by the server's message.
+pub(super) fn denied(denials: &[Denial]) -> Vec<String> {
+    let mut by_reason: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
+    for denial in denials {
+        by_reason.entry(&denial.reason).or_default().push(denial.number);
+    }
+    let groups = by_reason
+        .into_iter()
+        .map(|(reason, numbers)| format!("{} denied: {reason}", describe_numbers(numbers.into_iter())));
+    shorten(groups, DENIAL_REASONS_MAX, &format!("more ({} denied in total)", denials.len()))
 }
 
 pub(super) fn build(model: &Model, operation: &Operation, targets: &[Target], receipt: Receipt) -> Report {

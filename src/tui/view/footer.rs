@@ -63,7 +63,10 @@ fn status(model: &Model, frame: &mut Frame<'_>, area: Rect) {
         Some(Overlay::Palette(picker)) => return prompt(model, frame, area, ":", &picker.input),
         Some(Overlay::Confirm { operation, targets, repeat_key }) => {
             let repeat_hint = repeat_key.map(|key| format!("{key} or ")).unwrap_or_default();
-            let text = format!("{} {repeat_hint}y: yes, n: no", operation.question(targets));
+            let text = format!(
+                "{} {repeat_hint}y: yes, n: no",
+                operation.question(targets, &model.other_teams(targets))
+            );
             return message(frame, area, &text, theme.banner);
         }
         // The position and status describe the screen that the dialog is covering, so skip them.
@@ -122,6 +125,10 @@ fn status_text(model: &Model) -> String {
             parts.push(format!("frozen: {} new, {} changed", hidden.added.len(), hidden.changed.len()));
         }
         parts.push(format!("sorted by {}", model.list.sort.as_str()));
+        let hidden = model.data.counts.open().saturating_sub(model.team_counts().open());
+        if hidden > 0 {
+            parts.push(format!("{hidden} open outside this team"));
+        }
         if model.list.only_mine {
             parts.push("only mine".to_owned());
         }

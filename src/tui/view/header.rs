@@ -66,6 +66,10 @@ fn offline(
 pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     let buffer = frame.buffer_mut();
     let mut left = Line::from(vec![badge(model, layout), Span::raw(" ")]);
+    if let Some(team) = &model.list.team {
+        let label = cut(&format!("team {}", team.name), usize::from(layout.area.width) / 4);
+        left.spans.push(Span::styled(format!("{label}  "), model.settings.theme.title));
+    }
     left.spans.extend(counts(model));
     let columns = usize::from(layout.area.width);
     let tabs = Line::from(tabs(model));
@@ -161,7 +165,7 @@ fn badge(model: &Model, layout: &Layout) -> Span<'static> {
 
 /// Returns the incident counts by status, as in `●T 3  ◐A 2`.
 fn counts(model: &Model) -> Vec<Span<'static>> {
-    let counts = model.data.counts;
+    let counts = model.team_counts();
     let settings = &model.settings;
     let mut spans = Vec::new();
     let all = [
@@ -209,7 +213,7 @@ fn connection(model: &Model, class: SizeClass) -> Line<'static> {
 
 /// Draws only the incident counts, for a very small screen.
 pub(super) fn one_line(model: &Model, frame: &mut Frame<'_>, area: Rect) {
-    let counts = model.data.counts;
+    let counts = model.team_counts();
     let connection_suffix = match &model.connection {
         ConnectionState::Live => "",
         ConnectionState::Connecting { .. } => " ...",

@@ -88,6 +88,7 @@ const GENERAL: Section = (
         (&[Action::Top, Action::Bottom], "top, bottom"),
         (&[Action::Back], "back"),
         (&[Action::Reconnect], "reconnect"),
+        (&[Action::Team], "switch team"),
         (&[Action::Quit], "quit"),
     ],
 );

@@ -167,6 +167,10 @@ fn empty(model: &Model, buffer: &mut Buffer, area: Rect) {
             let hint = key_hint(&model.settings, Action::Mine, "to show all");
             (format!("none of the open incidents are yours; {hint}"), theme.faint)
         }
+        (ConnectionState::Live, _) if model.list.team.is_some() => {
+            let hint = key_hint(&model.settings, Action::Team, "to switch teams");
+            (format!("no open incidents for this team; {hint}"), theme.good)
+        }
         (ConnectionState::Live, _) => ("no open incidents".to_owned(), theme.good),
         (ConnectionState::Offline { .. } | ConnectionState::TokenRejected { .. }, _) => {
             ("no data yet".to_owned(), theme.faint)

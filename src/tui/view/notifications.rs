@@ -71,6 +71,9 @@ impl Outcome {
 pub(crate) fn lines(model: &Model) -> Vec<&LogLine> {
     let filter = &model.notifications.filter;
     let matches_filter = |line: &&LogLine| {
+        if !model.is_entry_in_scope(line) {
+            return false;
+        }
         filter.is_empty() || {
             let (_, word, _) = Outcome::of(line).display(model);
             let channel = line.notification.as_ref().map_or("", |notification| notification.kind.as_str());
@@ -98,7 +101,14 @@ pub(crate) fn lines(model: &Model) -> Vec<&LogLine> {
 
 /// Returns the status text, which shows whether the screen is frozen and how many messages failed.
 pub(super) fn status_text(model: &Model) -> Option<String> {
-    let outcomes = || model.data.log.iter().filter(|line| is_notification_entry(line)).map(Outcome::of);
+    let outcomes = || {
+        model
+            .data
+            .log
+            .iter()
+            .filter(|line| is_notification_entry(line) && model.is_entry_in_scope(line))
+            .map(Outcome::of)
+    };
     let bad = outcomes().filter(|outcome| matches!(outcome, Outcome::Failed | Outcome::Unknown)).count();
     // A "nobody reached" entry summarizes a whole paging attempt, so it is counted separately from failed messages.
     let missed = outcomes().filter(|outcome| matches!(outcome, Outcome::Nobody)).count();

@@ -43,7 +43,7 @@ type Level = (u64, Vec<String>);
 /// Returns the on-call users, grouped by escalation policy and level.
 fn by_policy(model: &Model) -> Vec<(String, Vec<Level>)> {
     let mut policies: BTreeMap<&str, BTreeMap<u64, Vec<String>>> = BTreeMap::new();
-    for entry in &model.data.oncalls {
+    for entry in model.team_oncalls() {
         let names = policies.entry(&entry.policy.name).or_default().entry(entry.level).or_default();
         if !names.contains(&entry.user.name) {
             names.push(entry.user.name.clone());

@@ -29,7 +29,7 @@ pub(crate) fn sorted(model: &Model) -> Vec<&Service> {
         format!("{} {} {} {}", service.name, service.status, service.policy.name, names(&service.teams))
             .to_lowercase()
     };
-    let all = model.data.services.iter();
+    let all = model.team_services();
     let mut shown: Vec<&Service> =
         all.filter(|service| filter.is_empty() || filter.matches_text(&text(service))).collect();
     shown.sort_by_cached_key(|service| {
@@ -56,14 +56,13 @@ fn rank(service: &Service) -> u8 {
 /// Summarizes the services by status, such as `5 services: 2 critical, 1 warning`. Returns `None` if there are no
 /// services.
 pub(super) fn status_text(model: &Model) -> Option<String> {
-    let count_with =
-        |status: &str| model.data.services.iter().filter(|service| service.status == status).count();
+    let count_with = |status: &str| model.team_services().filter(|service| service.status == status).count();
     let counts =
         ["critical", "warning", "maintenance", "disabled"].map(|status| (count_with(status), status));
     let parts: Vec<_> =
         counts.iter().filter(|(n, _)| *n > 0).map(|(n, status)| format!("{n} {status}")).collect();
-    let total = count_of(model.data.services.len(), "service");
-    (!model.data.services.is_empty()).then(|| {
+    let total = count_of(model.team_services().count(), "service");
+    model.team_services().next().map(|_| {
         if parts.is_empty() {
             format!("{total}, all healthy")
         } else {
@@ -120,7 +119,8 @@ pub(super) fn draw(model: &Model, frame: &mut Frame<'_>, layout: &Layout) {
     let services = sorted(model);
     let hours = HourlyActivity::new(model, columns.strip);
     let last = last_events(model);
-    rows::draw(model, frame, layout, services.len(), EMPTY, |buffer, area, index| {
+    let empty = if model.list.team.is_some() { "no services for this team" } else { EMPTY };
+    rows::draw(model, frame, layout, services.len(), empty, |buffer, area, index| {
         let Some(service) = services.get(index) else { return };
         let line = line(model, service, &columns, &hours, last.get(service.id.as_str()).copied());
         buffer.set_line(area.x, area.y, &line, area.width);

@@ -26,7 +26,7 @@ pub static LIST_ONCALLS: Endpoint<(), (), Paged<Oncall>> =
         .query(&[USER_IDS, POLICY_IDS, SCHEDULE_IDS, SINCE, UNTIL, EARLIEST, INCLUDE, TIME_ZONE])
         .slow();
 pub static CHECK_COVERAGE: Endpoint<(), (), One<Check>> =
-    extension("GET /check", Observe, "Check on-call coverage").query(&[WEEKS]).slow();
+    extension("GET /check", Observe, "Check on-call coverage").query(&[WEEKS, TEAM_IDS]).slow();
 
 pub static LIST_POLICIES: Endpoint<(), (), Paged<EscalationPolicy>> =
     standard("GET /escalation_policies", Observe, "List escalation policies").query(&[

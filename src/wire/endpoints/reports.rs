@@ -11,16 +11,16 @@ use crate::rest::report::{NoiseRow, PersonRow, Promise, Report, ServiceRow, Work
 
 pub static REPORT_PEOPLE: Endpoint<(), WorkingTimes, One<Report<PersonRow>>> =
     extension("POST /reports/people", Observe, "Report on-call load")
-        .query(&[SINCE, UNTIL, SERVICE_IDS, SCHEDULE_IDS, TIME_ZONE])
+        .query(&[SINCE, UNTIL, SERVICE_IDS, SCHEDULE_IDS, TEAM_IDS, TIME_ZONE])
         .limit(Document)
         .slow();
 pub static REPORT_SERVICES: Endpoint<(), (), One<Report<ServiceRow>>> =
     extension("GET /reports/services", Observe, "Report response times")
-        .query(&[SINCE, UNTIL, SERVICE_IDS])
+        .query(&[SINCE, UNTIL, SERVICE_IDS, TEAM_IDS])
         .slow();
 pub static REPORT_NOISE: Endpoint<(), (), One<Report<NoiseRow>>> =
     extension("GET /reports/noise", Observe, "Report noisy alerts")
-        .query(&[SINCE, UNTIL, SERVICE_IDS])
+        .query(&[SINCE, UNTIL, SERVICE_IDS, TEAM_IDS])
         .slow();
 pub static REPORT_SLO: Endpoint<(), (), One<Promise>> =
     extension("GET /reports/promise", Observe, "Report the delivery SLO")

@@ -93,7 +93,7 @@ pub static SIMULATE: Endpoint<(), Simulate, One<Simulation>> =
     extension("POST /simulate", Observe, "Simulate an escalation").limit(Document).slow().repeatable();
 
 pub static LIST_HEARTBEATS: Endpoint<(), (), Paged<Heartbeat>> =
-    extension("GET /heartbeats", Observe, "List heartbeats").query(&[QUERY, SERVICE_IDS]);
+    extension("GET /heartbeats", Observe, "List heartbeats").query(&[QUERY, SERVICE_IDS, TEAM_IDS]);
 pub static CREATE_HEARTBEAT: Endpoint<(), One<HeartbeatUpdate>, One<Heartbeat>> =
     extension("POST /heartbeats", Configure, "Create a heartbeat").status(201);
 pub static GET_HEARTBEAT: Endpoint<Id, (), One<Heartbeat>> =

@@ -60,3 +60,7 @@ pub struct LicenseAllocation {
 }
 
 named! { LicenseAllocation: "license_allocation", "license_allocations"; }
+
+/// The ability of a server that applies `team_ids[]` to `pd`'s own endpoints, and holidays to individual users.
+/// Releases before 0.5.0 ignore the parameter there, so clients test for this ability first.
+pub const TEAM_SCOPE_ABILITY: &str = "pd_team_scope";

@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::envelope::{Named, named};
+use super::reference::ReferenceInput;
 
 /// The body of `POST /reports/people`.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
@@ -11,7 +12,26 @@ use super::envelope::{Named, named};
 pub struct WorkingTimes {
     /// The start and end of night hours. Default: `22:00` and `06:00`.
     pub night: Option<[String; 2]>,
-    /// The holidays. Each item is either a date or the contents of an iCalendar file.
+    /// The holidays of all users. Each item is either a date or the contents of an iCalendar file.
+    pub holidays: Vec<String>,
+    /// Holidays that apply only to some users.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub local_holidays: Vec<LocalHolidays>,
+    /// Imported calendars whose days off count as holidays for the users that they apply to.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub holiday_calendars: Vec<ReferenceInput>,
+}
+
+/// The holidays of a user, a team or a site. Set exactly one of `user`, `team` and `time_zone`.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct LocalHolidays {
+    pub user: Option<ReferenceInput>,
+    /// Selects the team's current members.
+    pub team: Option<ReferenceInput>,
+    /// Selects the users who had this time zone on the holiday.
+    pub time_zone: Option<String>,
+    /// Each item is either a date or the contents of an iCalendar file.
     pub holidays: Vec<String>,
 }
 

@@ -29,6 +29,7 @@ mod pick;
 mod results;
 mod spool;
 mod streaming;
+mod team_scope;
 mod times;
 mod warnings;
 mod wording;

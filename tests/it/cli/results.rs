@@ -82,12 +82,12 @@ fn bulk_commands_and_picker_highlight_p1_incidents() {
     picker.wait_for_text("> [ ] #1 ");
     picker.wait_for_text("[P1] alert 1.");
     let mut prompt = pd_kit::rig::screen::Screen::run_pd(&office.rig, 100, 24, &["ack", "--all"], &[]);
-    prompt.wait_for_text("acknowledge 3 incidents, including P1 #1?");
+    prompt.wait_for_text("acknowledge 3 incidents, including P1 #1 (other teams: store #1, #2, #3)?");
     prompt.type_keys("n\n");
     assert_eq!(prompt.exit_code(), Some(1));
     assert_eq!(
         office.run("pd snooze --all --dry-run | sed 's/until .* UTC/until TIME/'"),
-        "would snooze 3 incidents until TIME, including P1 #1\n"
+        "would snooze 3 incidents until TIME, including P1 #1 (other teams: store #1, #2, #3)\n"
     );
     assert_eq!(office.run("pd ack --all"), "acknowledged 3 incidents, including P1 #1\n");
 }

@@ -46,6 +46,38 @@ fn monthly_report_splits_on_call_hours_by_day_type() {
 }
 
 #[test]
+fn holidays_apply_to_a_user_team_site_or_calendar() {
+    let rig = start();
+    for (name, zone) in [("eve", "Europe/Berlin"), ("ned", "America/New_York")] {
+        let email = format!("{name}@example.org");
+        let layer = json!({"name": "all", "users": [email], "turn": "7d", "rotation_start": "2026-01-05", "start": "2026-01-05"});
+        rig.apply(&json!({
+            "users": [{"email": email, "name": name, "time_zone": zone}],
+            "schedules": [{"name": name, "time_zone": "UTC", "layers": [layer]}],
+        }));
+    }
+    run(&rig, "pd team create east ned");
+    let ned = rig.list("/users?query=ned", "users").remove(0);
+    let day = json!({"start": "2026-11-26T05:00:00Z", "end": "2026-11-27T05:00:00Z"});
+    let calendar = json!({"name": "us", "users": [{"id": ned["id"]}], "absences": [day]});
+    rig.rest("POST", "/calendars", Some(&json!({"calendar": calendar})));
+    for (options, expected) in [
+        ("--holidays 2026-11-26", &["eve,24.0", "ned,24.0"][..]),
+        ("--holidays-for America/New_York=2026-11-26", &["eve,0.0", "ned,24.0"]),
+        ("--holidays-for team/east=2026-11-26 --holidays 2026-11-02", &["eve,24.0", "ned,48.0"]),
+        ("--holidays-for eve=2026-11-18,eve=2026-11-19", &["eve,48.0", "ned,0.0"]),
+        ("--holiday-calendar us", &["eve,0.0", "ned,24.0", "calendar `us` may lack holidays before"]),
+        ("--holidays-for Asia/Tokyo=2026-11-03", &["time zone Asia/Tokyo apply to nobody"]),
+        ("--holidays-for Europe/Berln=2026-11-03 || true", &["error: ", "Europe/Berln"]),
+        ("--holidays-for 2026-11-03 || true", &["expected WHO=FILE or WHO=DATE"]),
+    ] {
+        let report =
+            run(&rig, &format!("pd report people --month 2026-11 -o csv --columns user,holiday {options}"));
+        assert_contains_all(&report, expected);
+    }
+}
+
+#[test]
 fn recurrence_limit_is_shared_across_holiday_files() {
     let rig = start();
     // This file's daily recurrence rule starts in the year 1. Expanding it uses a third of the recurrence limit for

@@ -17,6 +17,7 @@ use crate::error::Exit;
 use crate::incidents::follow::{self, ConnectionChange, Update, Updates};
 use crate::incidents::view;
 use crate::session::Session;
+use crate::team_scope::{Purpose, TeamScope};
 use crate::time_args;
 
 /// Minimum and maximum time between redraws. Periodic redraws are needed because the displayed times change even
@@ -35,6 +36,7 @@ pub(super) struct ListFilter {
     pub(super) priorities: Vec<String>,
     /// If set, only this user's incidents match.
     pub(super) user: Option<String>,
+    pub(super) teams: TeamScope,
     held: bool,
     key: Option<String>,
     since: Option<Timestamp>,
@@ -42,7 +44,7 @@ pub(super) struct ListFilter {
 }
 
 impl ListFilter {
-    /// Builds the filter from the options. The caller fills in the service, priority and user IDs.
+    /// Builds the filter from the options. The caller fills in the teams and the service, priority and user IDs.
     pub(super) fn from_args(args: &Args, since: Option<Timestamp>) -> Self {
         let statuses = match (args.all, args.status.is_empty()) {
             (true, _) => vec!["triggered", "acknowledged", "resolved"],
@@ -55,6 +57,7 @@ impl ListFilter {
             services: Vec::new(),
             priorities: Vec::new(),
             user: None,
+            teams: TeamScope::default(),
             held: args.held,
             key: args.dedup_key.clone(),
             since,
@@ -72,6 +75,7 @@ impl ListFilter {
         self.statuses.iter().any(|status| status == incident.status.as_str())
             && self.held == incident.hold.is_some()
             && self.has_priority(incident)
+            && self.teams.shows(incident)
             && self.user.as_ref().is_none_or(|user| incident.involves(user))
             && self.urgency.as_deref().is_none_or(|urgency| urgency == incident.urgency.as_str())
             && (self.services.is_empty() || self.services.contains(&incident.service.id))
@@ -95,7 +99,10 @@ impl List {
         let known = self.0.get(&number);
         let was_own = |user: &String| known.is_some_and(|known| known.involves(user));
         let user = filter.user.clone().filter(|user| was_own(user) && incident.resolved_at.is_none());
-        let keyless = ListFilter { key: None, user, ..filter.clone() };
+        let mut keyless = ListFilter { key: None, user, ..filter.clone() };
+        if incident.resolved_at.is_some() || known.is_some_and(|known| !filter.teams.shows(known)) {
+            keyless.teams = TeamScope::default();
+        }
         let belongs = filter.matches(&incident) || (known.is_some() && keyless.matches(&incident));
         match (belongs, known) {
             (true, Some(known)) if *known == incident => false,
@@ -179,7 +186,12 @@ impl LiveList {
             // Refetch the list, because only the server knows which resolved incidents belong in it.
             Update::Synced if !self.listed => {
                 let mut before = std::mem::take(&mut self.list);
-                for incident in client.list::<Incident>(request, self.filter.limit).await?.items {
+                let listed = self
+                    .filter
+                    .teams
+                    .incidents(Purpose::ViewIncidents, client, request, self.filter.limit)
+                    .await?;
+                for incident in listed.items {
                     let number = Reverse(incident.incident_number);
                     if before.0.remove(&number).as_ref() != Some(&incident) {
                         self.print(session, &incident)?;
@@ -244,6 +256,7 @@ impl LiveList {
             0 => "no incidents".to_owned(),
             count => text::count_of(count, "incident"),
         };
+        let count = count + &self.filter.teams.suffix();
         let below = match &self.footer {
             Some(footer) => format!("{count}; {footer}"),
             None => format!("{count} at {}", time_args::local_time(now, now)),
@@ -268,6 +281,7 @@ mod tests {
             services: vec!["PS".to_owned()],
             priorities: Vec::new(),
             user: None,
+            teams: TeamScope::default(),
             held: false,
             key: Some("k".to_owned()),
             since: Timestamp::parse("2026-01-05T07:00:00Z"),

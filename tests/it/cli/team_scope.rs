@@ -1,0 +1,169 @@
+//! `--team`, a context's default team, and bulk actions that span teams, against a real server.
+
+use pd_kit::office::{Office, assert_contains_all, status};
+use pd_kit::rig::screen::Screen;
+
+/// Pat is in team payments, which has incidents 1 and 2. Sam is in team search, which has incident 3. Team idle owns
+/// nothing, and the admin is in no team.
+fn office() -> Office {
+    let office = Office::open("");
+    office.add_signed_in_user("pat", "");
+    office.add_signed_in_user("sam", "");
+    office.run(
+        "team() {
+            pd team create $1 $2; pd schedule create $1-rotation --weekly $2 --team $1
+            pd policy create $1-policy $1-rotation --team $1; pd service create $1-api --policy $1-policy
+            pd heartbeat create $1-job --service $1-api --period 1d; pd change add deploy --service $1-api
+        }
+        team payments pat; team search sam; pd team create idle",
+    );
+    office.trigger("payments-api", "refunds fail");
+    office.trigger("payments-api", "cards fail");
+    office.trigger("search-api", "index is stale");
+    office.wait(std::time::Duration::from_secs(5));
+    office
+}
+
+fn terminal(office: &Office, user: &str, arguments: &[&str]) -> Screen {
+    let home = office.rig.home().join("homes").join(user);
+    Screen::with_size(office.rig.command().args(arguments).env("XDG_CONFIG_HOME", home), 140, 30)
+}
+
+fn statuses(office: &Office) -> [String; 3] {
+    [1, 2, 3].map(|number| status(office, number))
+}
+
+#[test]
+fn lists_reports_and_check_are_limited_to_the_given_or_default_team() {
+    let office = office();
+    assert_contains_all(&office.run("pd context set --team pay"), &["now defaults to team payments"]);
+    for (command, payments, search) in [
+        ("list", "refunds", "index"),
+        ("service list", "payments-api", "search-api"),
+        ("schedule list", "payments-rotation", "search-rotation"),
+        ("policy list", "payments-policy", "search-policy"),
+        ("user list", "pat@", "sam@"),
+        ("heartbeat list", "payments-job", "search-job"),
+        ("change list", "payments-api", "search-api"),
+        ("oncall", "payments-policy", "search-policy"),
+        ("check", "payments-job", "search-job"),
+        ("report people --since 1d", "pat", "sam"),
+        ("report services", "payments-api", "search-api"),
+        ("report noise", "refunds", "index"),
+    ] {
+        for (options, expected) in [
+            ("", [true, false, true]),
+            ("--team search", [false, true, false]),
+            ("--team idle", [false, false, false]),
+            ("--team search,payments", [true, true, false]),
+            ("-A", [true, true, false]),
+        ] {
+            let output = office.run(&format!("pd {command} {options} || test $? = 9"));
+            let found =
+                [payments, search, "limited to default team payments"].map(|text| output.contains(text));
+            assert_eq!(found, expected, "pd {command} {options}\n{output}");
+        }
+    }
+    for command in ["show 3", "list --service search-api", "service list search", "oncall --user sam"] {
+        let output = office.run(&format!("pd {command}"));
+        assert!(output.contains("search-") && !output.contains("limited"), "{output}");
+    }
+    assert_contains_all(&office.run_with_exit_code(5, "pd list --team serch"), &["did you mean `search`?"]);
+    assert_contains_all(&office.run("pd incident list -t idle"), &["no incidents for team idle"]);
+    assert_contains_all(
+        &office.run("pd policy level add payments-policy search-rotation; pd check || test $? = 9"),
+        &["for team payments; checked 1 policy, 1 service, 2 schedules and 2 users"],
+    );
+    assert!(!office.run("pd context set -A; pd list").contains("limited"));
+}
+
+#[test]
+fn default_team_never_hides_the_users_own_incidents() {
+    let office = office();
+    office.run("as sam pd context set --team search");
+    let watch = terminal(&office, "sam", &["watch"]);
+    let live = terminal(&office, "sam", &["list", "--watch"]);
+    watch.wait_for_text("1 open incident");
+    live.wait_for_text("1 incident for team search");
+    office.run("pd assign 1 --to sam");
+    watch.wait_for_text("refunds fail");
+    live.wait_for_text("refunds fail");
+    assert_contains_all(&office.run("as sam pd list"), &["and your own incidents", "refunds", "index"]);
+    office.run("as sam pd resolve --all");
+    assert_eq!(statuses(&office), ["resolved", "triggered", "resolved"]);
+    watch.wait("both resolutions are printed", || watch.text().matches("resolved").count() == 2);
+    assert!(!watch.text().contains("cards") && !live.text().contains("cards"));
+}
+
+#[test]
+fn renamed_default_team_widens_views_but_not_bulk_actions() {
+    let office = office();
+    office.run(
+        "pd context set --team search; pd context rename local work; pd team set search --name search-2",
+    );
+    assert_contains_all(&office.run("pd context show"), &["team\tsearch"]);
+    assert_contains_all(&office.run("pd list"), &["`search` not found, so all teams are shown", "refunds"]);
+    assert_contains_all(&office.run_with_exit_code(5, "pd ack --all"), &["pd context set --team"]);
+    assert_eq!(statuses(&office), ["triggered"; 3]);
+}
+
+#[test]
+fn bulk_action_names_other_teams_and_follows_reassignments() {
+    let office = office();
+    let mut prompt = terminal(&office, "sam", &["ack", "--all"]);
+    prompt.wait_for_text("acknowledge 3 incidents (other teams: payments #1, #2)?");
+    prompt.type_keys("n\r");
+    assert_eq!(prompt.exit_code(), Some(1));
+    office.run_with_exit_code(2, "pd ack 1 --team search");
+    office.run_with_exit_code(2, "pd ack --team search");
+    office.run(
+        "pd assign 2 --policy search-policy; pd resolve --all --team payments; pd ack --all --team search",
+    );
+    assert_eq!(statuses(&office), ["resolved", "acknowledged", "acknowledged"]);
+}
+
+#[test]
+fn partly_denied_bulk_action_changes_the_permitted_incidents() {
+    let office = office();
+    office.run("pd user set pat --role observer");
+    for (command, result) in [
+        ("ack --all --dry-run", "would acknowledge 2 incidents"),
+        ("snooze --all", "snoozed 2 incidents; 1 incident not changed"),
+        ("snooze 1-3", "snoozed #2"),
+        ("resolve --all", "resolved 2 incidents; 1 incident not changed"),
+    ] {
+        let output = office.run_with_exit_code(7, &format!("as pat pd {command}"));
+        assert_contains_all(&output, &["error: #3: ", result]);
+    }
+    assert_eq!(statuses(&office), ["resolved", "resolved", "triggered"]);
+    office.run_with_exit_code(4, "as pat pd ack --all");
+}
+
+#[test]
+fn tui_switches_teams_and_keeps_own_incidents() {
+    let office = office();
+    office.run("as sam pd context set --team idle");
+    let screen = terminal(&office, "sam", &["tui"]);
+    for text in ["team idle", "index is stale", "2 open outside this team"] {
+        screen.wait_for_text(text);
+    }
+    assert!(!screen.text().contains("refunds"));
+    screen.type_keys("T");
+    screen.wait_for_text("(all teams)");
+    screen.type_keys("pay\r");
+    screen.wait_for_text("refunds fail");
+    for (key, shown, hidden) in
+        [("2", "payments-rotation", "search-rotation"), ("3", "payments-api", "search-api")]
+    {
+        screen.type_keys(key);
+        screen.wait_for_text(shown);
+        screen.wait_until_gone(hidden);
+    }
+    screen.type_keys("T");
+    screen.wait_for_text("(all teams)");
+    screen.type_keys("\r");
+    screen.wait_for_text("search-api");
+    screen.type_keys("1\x01a");
+    screen.wait_for_text("(other teams: payments #2, #1)?");
+    terminal(&office, "sam", &["tui", "--team", "search"]).wait_for_text("team search");
+}
