@@ -216,14 +216,14 @@ async fn sign_in(
     Ok(browser.finish_sign_in(&session_secret, if attempt.connect { PROFILE_PAGE } else { &attempt.next }))
 }
 
-/// Demotes a user to observer because they are no longer in any mapped SSO group. Otherwise, they could keep using
+/// Makes a user read-only because they are no longer in any mapped SSO group. Otherwise, they could keep using
 /// their old role through existing sessions, tokens or sign-in codes.
 async fn demote(deps: &Deps, identity: &Identity) {
-    let Some(id) = identity.user_to_demote(&deps.incidents.borrow()) else { return };
-    let change = Box::new(UserChange { role: Some(Role::Observer), ..UserChange::default() });
+    let Some((id, role)) = identity.demotion(&deps.incidents.borrow()) else { return };
+    let change = Box::new(UserChange { role: Some(role), ..UserChange::default() });
     let reason = match deps.commands.submit(Actor::SERVER, None, Operation::UpdateUser { id, change }).await {
         Ok(CommandResult::Done(_)) => {
-            return tracing::warn!(user = %id, "user is no longer in any mapped SSO group; demoted to observer");
+            return tracing::warn!(user = %id, ?role, "user is no longer in any mapped SSO group; demoted to a read-only role");
         }
         Ok(CommandResult::Rejected(rejection)) => rejection.to_string(),
         Err(error) => error.to_string(),

@@ -33,7 +33,7 @@ pub(super) struct Args {
     #[arg(long, value_name = "NUMBER")]
     phone: Option<String>,
     /// Role
-    #[arg(long, value_parser = arguments::role(&["owner", "admin", "user", "limited_user", "observer"]))]
+    #[arg(long, value_parser = arguments::role(&["owner", "admin", "user", "limited_user", "observer", "read_only_user"]))]
     role: Option<String>,
     /// Time zone, such as Europe/Berlin
     #[arg(long, value_name = "ZONE")]

@@ -9,6 +9,7 @@ use std::time::Duration;
 use pd_base::access::Access;
 use pd_base::time::Timestamp;
 
+use self::authorization::Principal;
 use crate::access::sign_in::{Identity, SignIns};
 use crate::access::token::{SESSION_IDLE_MAX, Scope, Token};
 use crate::id::UserId;
@@ -102,11 +103,15 @@ impl Identity {
         state.sign_ins.iter().find(|(_, sign_ins)| is_linked(sign_ins)).map(|(user, _)| *user)
     }
 
-    /// Returns the user who should be demoted to observer if this account belongs to none of the configured groups.
+    /// Returns the user to demote if this account belongs to none of the configured groups, and their new role.
     /// Owners are never demoted based on group membership.
-    pub fn user_to_demote(&self, state: &State) -> Option<UserId> {
+    pub fn demotion(&self, state: &State) -> Option<(UserId, Role)> {
         let user = state.users.get(&self.linked_user(state)?)?;
-        (user.role != Role::Owner && user.role.access() > Access::ManageSelf).then_some(user.id)
+        let has_permissions = Principal::of_user(user).highest_access(state) > Access::ManageSelf;
+        // An observer would keep the permissions of their team roles.
+        let is_in_protected_team = state.teams.referrers(user.id).any(|team| team.is_protected());
+        let role = if is_in_protected_team { Role::ReadOnlyUser } else { Role::Observer };
+        (user.role != Role::Owner && has_permissions).then_some((user.id, role))
     }
 }
 
