@@ -16,6 +16,7 @@ use super::check_scope::CheckScope;
 use super::{addresses, last_resort};
 use crate::rest::context::RequestContext;
 use crate::rest::error::{ApiResult, Error};
+use crate::rest::listing::TeamFilter;
 use crate::rest::ranges::check_cost;
 use crate::routes::Routes;
 use crate::view::View;
@@ -50,6 +51,8 @@ async fn check(cx: RequestContext) -> ApiResult<One<wire::Check>> {
     unusable.extend(last_resort::only_on_console(&view));
     unusable.extend(crate::calendars::findings::all(&view));
     unusable.extend(crate::sign_in::sessions::not_joined(&view));
+    unusable.extend(crate::services::event_rules::findings(&view, &TeamFilter::parse(&cx.query, state)?));
+    unusable.extend(crate::sign_in::sessions::teams_not_synced(&view));
     found.retain(|finding| scope.includes(kind(&finding.kind), subject(&view, &finding.kind).as_ref()));
     unusable.retain(|finding| scope.includes(&finding.kind, finding.subject.as_ref()));
     let count = found.len() + unusable.len();

@@ -5,6 +5,7 @@ use pd_channels::check_team_address;
 use pd_domain::command::Operation;
 use pd_domain::id::ObjectId;
 use pd_domain::notification::team_channel::TeamChannel;
+use pd_domain::query::ownership::Teams;
 use pd_domain::query::privacy::placeholder_id;
 use pd_domain::state::subscribers::Subscriber as _;
 use pd_pipeline::keyring::endpoint::EndpointChange;
@@ -64,7 +65,10 @@ impl Resource for TeamChannel {
 
     fn filter(cx: &RequestContext) -> Result<Filter<'_, Self>, Error> {
         let query = cx.query.get("query").unwrap_or("");
-        Ok(Some(Box::new(move |channel| contains(&channel.name, query))))
+        let teams = Teams::from_iter(cx.query.parse_all("team_ids", "a team ID")?);
+        let is_used =
+            move |id| teams.is_empty() || !cx.state.affected_teams(Kind::TeamChannel, id).is_disjoint(&teams);
+        Ok(Some(Box::new(move |channel| contains(&channel.name, query) && is_used(channel.id))))
     }
 }
 

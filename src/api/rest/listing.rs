@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use pd_domain::id::{ObjectId, TeamId};
+use pd_domain::id::{ObjectId, ServiceId, TeamId};
 use pd_domain::object::{Object, Table};
 use pd_domain::state::State;
 use pd_wire::rest::envelope::Page;
@@ -74,6 +74,17 @@ impl TeamFilter {
 
     pub(crate) fn is_set(&self) -> bool {
         self.0.is_some()
+    }
+
+    pub(crate) fn matches_service(&self, state: &State, id: ServiceId) -> bool {
+        state.services.get(&id).is_some_and(|service| self.matches(service.escalation_policy))
+    }
+
+    /// Whether any of the teams' services satisfies the predicate.
+    pub(crate) fn any_service(&self, state: &State, predicate: impl Fn(ServiceId) -> bool) -> bool {
+        self.0.as_ref().is_none_or(|ids| {
+            ids.iter().flat_map(|id| state.services.referrers(*id)).any(|service| predicate(service.id))
+        })
     }
 
     /// Whether this user, policy or schedule belongs to one of the teams.

@@ -11,6 +11,7 @@ use pd_domain::event::rule::{Actions, Rule, RuleRef, RuleScope};
 use pd_domain::id::PriorityId;
 use pd_domain::service::Service;
 use pd_wire::endpoints;
+use pd_wire::rest::analysis::Finding;
 use pd_wire::rest::envelope::Many;
 use pd_wire::rest::event_rule::{EventRule, RuleActions, RuleCounts};
 use pd_wire::rest::reference::ReferenceInput;
@@ -18,8 +19,10 @@ use pd_wire::rest::reference::ReferenceInput;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::{id_of, variant_of};
+use crate::rest::listing::TeamFilter;
 use crate::routes::Routes;
-use crate::view::View;
+use crate::view::analysis_text::WARNING;
+use crate::view::{View, team_impact};
 
 /// Returns the event rule routes, which are `pd` extensions to PagerDuty's API. `PUT` replaces the whole list of
 /// rules.
@@ -32,7 +35,40 @@ pub(crate) fn routes() -> Routes {
 }
 
 async fn list_global(cx: RequestContext) -> ApiResult<Many<EventRule>> {
-    show(&cx, RuleScope::Global)
+    let teams = TeamFilter::parse(&cx.query, &cx.state)?;
+    let view = cx.view()?;
+    let rules = cx
+        .state
+        .global_rules()
+        .iter()
+        .filter(|rule| teams.any_service(&cx.state, |service| cx.state.rule_applies_to(rule, service)));
+    Ok(Many(rules.map(|rule| show_rule(&view, RuleScope::Global, rule)).collect()))
+}
+
+/// Returns `pd check` findings for global rules that can silence a team. An admin who includes protected teams has
+/// confirmed that the rule is meant for everyone.
+pub(crate) fn findings(view: &View<'_>, teams: &TeamFilter) -> Vec<Finding> {
+    let state = view.state;
+    let finding = |rule: &Rule| {
+        let is_reached =
+            |service| teams.matches_service(state, service) && state.rule_applies_to(rule, service);
+        let services = team_impact::team_services(state, is_reached)?;
+        let summary = format!(
+            "global rule `{}` can silence the alerts of {services}; move it to a service, or have an admin set \
+             include_protected_teams if it is meant for everyone",
+            rule.name
+        );
+        Some(Finding {
+            subject: None,
+            ..Finding::at_all_times(WARNING, "global_rule_silences_teams", summary, view.account())
+        })
+    };
+    state
+        .global_rules()
+        .iter()
+        .filter(|rule| rule.silences() && !rule.include_protected_teams)
+        .filter_map(finding)
+        .collect()
 }
 
 async fn set_global(mut cx: RequestContext, Many(rules): Many<EventRule>) -> ApiResult<Many<EventRule>> {

@@ -105,8 +105,7 @@ async fn list(cx: RequestContext) -> ApiResult<Paged<wire::MaintenanceWindow>> {
     let query = cx.query.get("query").unwrap_or("");
     let teams = TeamFilter::parse(&cx.query, &cx.state)?;
     let matches_teams = |window: &MaintenanceWindow| {
-        let mut services = window.services.iter().filter_map(|id| cx.state.services.get(id));
-        !teams.is_set() || services.any(|service| teams.matches(service.escalation_policy))
+        teams.any_service(&cx.state, |service| cx.state.window_covers(window, service))
     };
     let mut windows: Vec<_> = cx
         .state

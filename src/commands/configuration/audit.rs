@@ -15,19 +15,21 @@ use crate::error::Exit;
 use crate::incidents::view::names;
 use crate::output::{Cell, Column, TimeFormat, column, shrinking};
 use crate::session::Session;
+use crate::team_scope::find_team;
 use crate::time_args::{Direction, ZoneArgs};
 
 const EXAMPLES: &str = "\
 Examples:
   $ pd audit
+  $ pd audit --team payments
   $ pd audit --kind schedules --since 2026-12-01
   $ pd audit --action delete -o json";
 
 /// Show the audit log of configuration changes
 ///
 /// Shows who changed what, with old and new values, newest first. The log keeps each user's latest changes for up to 400
-/// days. Changes to secrets and contact details are recorded without their values. Only owners and admins can read the
-/// log.
+/// days. Changes to secrets and contact details are recorded without their values. Owners and admins can read the
+/// whole log, and a team's members can read its part.
 ///
 /// On a terminal, each changed field is shown on its own line, truncated to fit. Otherwise, each change is printed in
 /// full on one line.
@@ -37,6 +39,9 @@ pub struct Args {
     /// Maximum number of changes to show
     #[arg(long, value_name = "COUNT", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=5_000))]
     limit: u32,
+    /// Show only the changes that affect this team
+    #[arg(long, value_name = "TEAM")]
+    team: Option<String>,
     /// Filter by object type: users, schedules, escalation_policies, services, event_rules, …
     #[arg(long = "kind", value_name = "KIND")]
     kinds: Vec<String>,
@@ -107,13 +112,6 @@ fn fields(record: &Record) -> String {
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let now = session.now();
     let clock = args.clock.clock(now)?;
-    let mut request = endpoints::LIST_AUDIT_RECORDS.call();
-    for kind in args.kinds {
-        request = request.with(param::RESOURCE_TYPES, kind);
-    }
-    for action in args.actions {
-        request = request.with(param::ACTIONS, action);
-    }
     let time = |input: Option<String>| input.map(|input| clock.parse(&input, Direction::Back)).transpose();
     let since = time(args.since)?;
     let until = time(args.until)?;
@@ -121,12 +119,22 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     if let Err(error) = crate::time_args::check_order(since, until) {
         session.out.warn(&error.to_string());
     }
+    let client = session.client().await?;
+    let mut request = match &args.team {
+        Some(name) => endpoints::LIST_TEAM_AUDIT_RECORDS.call_at(&find_team(&client, name).await?.id),
+        None => endpoints::LIST_AUDIT_RECORDS.call(),
+    };
+    for kind in args.kinds {
+        request = request.with(param::RESOURCE_TYPES, kind);
+    }
+    for action in args.actions {
+        request = request.with(param::ACTIONS, action);
+    }
     for (name, bound) in [(param::SINCE, since), (param::UNTIL, until)] {
         if let Some(bound) = bound {
             request = request.with(name, bound.to_iso());
         }
     }
-    let client = session.client().await?;
     let limit = usize::try_from(args.limit).unwrap_or(usize::MAX);
     let mut records: Vec<Typed<Record>> = Vec::new();
     let mut cursor = String::new();

@@ -14,7 +14,7 @@ use crate::edit;
 use crate::error::Exit;
 use crate::incidents::view::{labeled, names};
 use crate::lookup;
-use crate::object::{Name, NamePart, Object, Removal, head, takes};
+use crate::object::{Name, Object, Removal, TeamList, head, takes};
 use crate::output::{Cell, Column, TimeFormat, column, escape, shrinking};
 use crate::session::Session;
 
@@ -59,7 +59,7 @@ enum Command {
     Create(Create),
     /// List team channels
     #[command(after_long_help = "Examples:\n  $ pd channel list")]
-    List(NamePart),
+    List(TeamList),
     /// Show a team channel
     #[command(
         after_long_help = "Examples:\n  $ pd channel show ops",
@@ -109,7 +109,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match args.command {
         Command::Change(command) => command.run(session).await,
         Command::Create(args) => create(session, args).await,
-        Command::List(args) => CHANNELS.list(session, args).await,
+        Command::List(args) => CHANNELS.list_by_team(session, args).await,
         Command::Show(args) => CHANNELS.show(session, &args).await,
         Command::Test(args) => test(session, &args).await,
         Command::Delete(args) => {

@@ -22,6 +22,7 @@ use crate::lookup;
 use crate::object::{Ending, Name, Object, Removal, created_line, object_label, takes};
 use crate::output::{Cell, Column, Tone, column, escape, shrinking, span};
 use crate::session::Session;
+use crate::team_scope::TeamArgs;
 use crate::time_args::{self, WallClock, ZoneArgs, length};
 
 const CREATE_EXAMPLES: &str = "\
@@ -105,6 +106,8 @@ struct List {
     /// Filter by service name or ID
     #[arg(long, value_name = "SERVICE")]
     service: Option<String>,
+    #[command(flatten)]
+    teams: TeamArgs,
 }
 
 #[derive(Debug, clap::Subcommand)]
@@ -416,5 +419,6 @@ async fn list(session: &mut Session, args: List) -> anyhow::Result<Exit> {
     if let Some(service) = &args.service {
         request = request.with(param::SERVICE_IDS, lookup::id(&client, Kind::Service, service).await?);
     }
-    WINDOWS.print_list(session, &client, &request).await
+    let scope = args.teams.without_default_if(args.service.is_some()).resolve(session, &client).await?;
+    WINDOWS.print_list(session, &client, &scope.add_to(&client, request).await?).await
 }

@@ -3,6 +3,7 @@
 mod add;
 mod columns;
 mod file;
+mod team;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -106,6 +107,9 @@ enum Command {
 struct List {
     #[command(flatten)]
     of: RuleScope,
+    /// List the global and service rules that apply to this team
+    #[arg(long, value_name = "TEAM", conflicts_with = "service")]
+    team: Option<String>,
 }
 
 #[derive(Debug, clap::Args)]
@@ -220,7 +224,8 @@ fn parse_assignment(text: &str) -> Result<(String, String), String> {
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     match args.command {
-        Command::List(List { of }) => {
+        Command::List(List { team: Some(name), .. }) => team::list(session, &client, &name).await,
+        Command::List(List { of, team: None }) => {
             let rules = fetch_rules(&client, &of).await?;
             let exit = show(session, &client, rules).await?;
             mention_orchestration(session, &client, &of).await?;

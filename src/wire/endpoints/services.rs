@@ -69,7 +69,7 @@ pub static LIST_INGEST_RECORDS: Endpoint<(), (), Many<Arrival>> =
     extension("GET /arrivals", Configure, "List recently received payloads").query(&[AFTER, SINCE, SERVICE]);
 
 pub static LIST_GLOBAL_RULES: Endpoint<(), (), Many<EventRule>> =
-    extension("GET /event_rules", Observe, "List global event rules");
+    extension("GET /event_rules", Observe, "List global event rules").query(&[TEAM_IDS]);
 pub static SET_GLOBAL_RULES: Endpoint<(), Many<EventRule>, Many<EventRule>> =
     extension("PUT /event_rules", Configure, "Replace global event rules").limit(Document);
 pub static LIST_SERVICE_RULES: Endpoint<Id, (), Many<EventRule>> =

@@ -34,7 +34,7 @@ pub static REMOVE_TEAM_SCHEDULE: Endpoint<Ids, (), ()> =
     extension("DELETE /teams/{id}/schedules/{schedule_id}", Configure, "Remove a schedule from a team");
 
 pub static LIST_TEAM_CHANNELS: Endpoint<(), (), Paged<TeamChannel>> =
-    extension("GET /team_channels", Observe, "List team channels").query(&[QUERY]);
+    extension("GET /team_channels", Observe, "List team channels").query(&[QUERY, TEAM_IDS]);
 pub static CREATE_TEAM_CHANNEL: Endpoint<(), One<TeamChannelUpdate>, One<TeamChannel>> =
     extension("POST /team_channels", Configure, "Create a team channel").status(201);
 pub static GET_TEAM_CHANNEL: Endpoint<Id, (), One<TeamChannel>> =

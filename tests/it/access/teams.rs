@@ -123,6 +123,26 @@ fn unprotected_team_hears_about_outside_changes_and_reads_its_audit_log() {
         "{:?}",
         office.unread_subjects()
     );
+
+    let log = office.run("as pat pd audit --team payments");
+    assert_contains_all(&log, &["event rules global", "maintenance window move", "service checkout"]);
+    assert!(!log.contains("platform"), "{log}");
+    assert_contains_all(
+        &office.run("! as mia pd audit --team payments"),
+        &["only members of team `payments`"],
+    );
+}
+
+#[test]
+fn check_and_lists_show_the_global_rules_and_windows_that_reach_a_team() {
+    let office = protected_office();
+    office.run(DROP_CRITICAL);
+    office.run("pd maintenance create quiet --if \"source == 'lab'\" --for 1d; pd channel create quiet email room@example.org --team platform");
+    for command in ["check", "rule list", "maintenance list", "channel list"] {
+        let shows =
+            |team| office.run(&format!("pd {command} --team {team} || test $? = 9")).contains("quiet");
+        assert_eq!(["platform", "payments"].map(shows), [true, false], "pd {command}");
+    }
 }
 
 #[test]

@@ -377,9 +377,13 @@ fn check_responses(rig: &Rig, release: &Release) {
     for (path, old) in &responses {
         let mut found = Vec::new();
         let mut new = fetch(rig, release, path);
-        // This note is new in format 8. Removing it keeps all other findings subject to the comparison.
+        // These findings are new in format 8. Removing them keeps all other findings subject to the comparison.
         if let Some(findings) = new.pointer_mut("/body/check/findings").and_then(Value::as_array_mut) {
             findings.retain(|finding| finding["type"] != "heartbeat_never_pinged");
+            let added =
+                findings.extract_if(.., |finding| finding["type"] == "global_rule_silences_teams").count();
+            let warnings = &mut new["body"]["check"]["warnings"];
+            *warnings = (warnings.as_u64().unwrap() - added as u64).into();
         }
         compare("", &old["body"], &new["body"], &mut found);
         found.retain(|(_, before, after)| !is_corrected_explanation(&old["body"], before, after));

@@ -16,7 +16,7 @@ pub(super) const COLUMNS: [Column<EventRule>; 5] = [
     wide("FAILED", |rule, _| number_cell(rule.counts.as_ref().map(|counts| counts.failed))),
 ];
 
-fn condition(rule: &EventRule) -> &str {
+pub(super) fn condition(rule: &EventRule) -> &str {
     match rule.condition.as_deref() {
         _ if rule.disabled => "(disabled)",
         None | Some("") => "(always)",
@@ -25,7 +25,7 @@ fn condition(rule: &EventRule) -> &str {
 }
 
 /// Describes a rule's actions, such as `severity info, dedup_key={{ source }}, stop`.
-fn actions(rule: &EventRule) -> String {
+pub(super) fn actions(rule: &EventRule) -> String {
     let RuleActions { drop, suppress, pause, route_to, severity, priority, set, note } = &rule.actions;
     let shadowed = rule.counts.as_ref().map_or(0, |counts| counts.shadowed);
     let mut parts = Vec::new();
