@@ -6,6 +6,7 @@ use pd_api::rest::error::ApiResult;
 use pd_api::routes::Routes;
 use pd_base::address;
 use pd_domain::access::Access::{Administer, Configure};
+use pd_domain::user::team::Team;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::team::Membership;
@@ -40,16 +41,21 @@ struct Fields {
 struct InvitePage {
     frame: Frame,
     is_admin: bool,
+    /// The preselected role.
+    role: &'static str,
     teams: [Choices; 1],
     /// The new user's name and sign-in link, shown if the server cannot email the link.
     link: Option<(String, String)>,
 }
 
 fn page(cx: &AppContext) -> InvitePage {
+    let principal = cx.cx.principal();
+    let is_managed = |team: &Team| principal.access_in(team) >= Configure;
     InvitePage {
+        role: cx.cx.state.chosen_user_role().map_or("responder", |role| role.access().role_name()),
         frame: cx.frame(ON_CALL, ""),
         is_admin: cx.cx.access() >= Administer,
-        teams: [choices("Teams", &cx.cx.state.teams, by_name)],
+        teams: [choices("Teams", &cx.cx.state.teams, |team| by_name(team).filter(|_| is_managed(team)))],
         link: None,
     }
 }

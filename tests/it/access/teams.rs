@@ -1,6 +1,6 @@
 //! Two teams on one server: protection, notices about outside changes, and each team's own configuration file.
 
-use pd_kit::office::{Office, assert_contains_all, status};
+use pd_kit::office::{Office, assert_contains_all, signed_in, status};
 use pd_kit::rig::screen::Screen;
 
 const DENIED: &str = "in the protected team `payments`, and you are not a member; ask pat or an admin";
@@ -179,6 +179,28 @@ fn team_manager_applies_and_prunes_only_the_teams_own_file() {
         assert_contains_all(&office.run(&format!("! {}", apply(text))), &[error]);
     }
     assert_eq!(office.run("pd export"), before);
+}
+
+#[test]
+fn web_app_offers_only_what_the_user_may_do_in_each_team() {
+    let office = protected_office();
+    office.run("pd user default-role observer");
+    office.run(DROP_CRITICAL);
+    office.trigger("checkout", "cards fail");
+    let mut mia = signed_in(&office, "mia");
+    let invitation = mia.open(&office.url("/app/invite")).html;
+    assert!(
+        invitation.contains(r#"value="observer" selected"#) && !invitation.contains("payments"),
+        "{invitation}"
+    );
+    assert!(!mia.open(&office.url("/app/incidents/1")).html.contains(r#"value="acknowledge""#));
+    assert!(
+        signed_in(&office, "pat")
+            .open(&office.url("/app/incidents/1"))
+            .html
+            .contains(r#"value="acknowledge""#)
+    );
+    assert_contains_all(&mia.open(&office.url("/app/services?q=network")).html, &["quiet (silences alerts)"]);
 }
 
 #[test]
