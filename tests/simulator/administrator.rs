@@ -131,7 +131,7 @@ pub(super) fn change_shifts(state: &State, now: Timestamp, rng: &Rng) -> Option<
 
 pub(super) fn edit_policy_or_schedule(state: &State, _: Timestamp, rng: &Rng) -> Option<Vec<Operation>> {
     let user = state.users.values().nth(rng.index(state.users.len()))?.id;
-    let Some(team) = state.teams.values().next() else {
+    let Some(team) = state.teams.with_name("backup").next() else {
         let join = Some(Member { user, role: TeamRole::Responder });
         let change = TeamChange { name: Some("backup".into()), join, ..TeamChange::default() };
         return Some(vec![Operation::CreateTeam(Box::new(change))]);

@@ -18,9 +18,10 @@ use pd_domain::command::{
 use pd_domain::decide::decide;
 use pd_domain::decide::input::Input;
 use pd_domain::event::EventAddress;
+use pd_domain::event::expression::Condition;
 use pd_domain::event::orchestration::{Orchestration, OrchestrationRule, RuleSet};
 use pd_domain::event::routing_key::RoutingKey;
-use pd_domain::event::rule::Actions;
+use pd_domain::event::rule::{Actions, Rule, RuleScope};
 use pd_domain::fact::Fact;
 use pd_domain::id::{ContactMethodId, IdKey, ObjectId, PolicyId, ServiceId, UserId};
 use pd_domain::incident::event_type::EventType;
@@ -32,7 +33,9 @@ use pd_domain::on_call::policy::{Strategy, Target};
 use pd_domain::on_call::schedule::changes::{LayerFields, ScheduleChange};
 use pd_domain::service::UrgencyRule;
 use pd_domain::service::heartbeat::{HeartbeatChange, NewHeartbeat, Ping, PingKind};
+use pd_domain::service::maintenance::WindowChange;
 use pd_domain::state::State;
+use pd_domain::user::team::{TeamChange, TeamRole};
 use pd_domain::user::{Channel, Occasion, Role, Urgency};
 use pd_pipeline::keyring::Keyring;
 use pd_pipeline::stage::{Body, FORMAT};
@@ -78,6 +81,7 @@ pub(super) fn installation(mode: Mode) -> &'static Installation {
             builder.add_schedule();
             builder.add_missed_heartbeats();
             builder.add_orchestration();
+            builder.add_protected_team();
             builder.build()
         }),
         Mode::Upgrade => FIRST_FORMAT.get_or_init(|| {
@@ -188,6 +192,35 @@ impl InstallationBuilder {
         let change =
             ServiceChange { orchestration: Some(Arc::new(orchestration)), ..ServiceChange::default() };
         self.execute(Operation::UpdateService { id, change: Box::new(change) });
+    }
+
+    /// Protects the service `wiki`, and adds a global rule and a global window that would otherwise hold all of its
+    /// pages. The users that it pages are not members of its team.
+    fn add_protected_team(&mut self) {
+        let policy = self.state.policies.with_name("gap").next().expect("it was added").id;
+        self.create(Operation::CreateTeam(Box::new(TeamChange {
+            name: Some("wiki".into()),
+            default_role: Some(TeamRole::Observer),
+            policy: Some((policy, true)),
+            ..TeamChange::default()
+        })));
+        let condition = Some(Condition::new("service == 'wiki'"));
+        let rule = Rule {
+            name: "quiet".into(),
+            condition: condition.clone(),
+            actions: Actions { suppress: true, ..Actions::default() },
+            disabled: false,
+            stop: false,
+            shadow: false,
+            include_protected_teams: false,
+        };
+        self.execute(Operation::SetRules { scope: RuleScope::Global, rules: vec![rule] });
+        let end = Some(START.plus(Duration::from_hours(24)));
+        self.create(Operation::CreateWindow(Box::new(WindowChange {
+            condition: Some(condition),
+            end,
+            ..WindowChange::default()
+        })));
     }
 
     /// Adds heartbeats that were last pinged at the start of the run. Their deadlines are spread over the run.
