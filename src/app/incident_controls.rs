@@ -7,6 +7,7 @@ use pd_base::triage::Phase;
 use pd_domain::id::{IncidentNumber, UserId};
 use pd_domain::incident::Incident;
 use pd_domain::incident::responder::ResponderReply;
+use pd_domain::query::access::authorization::is_involved;
 use pd_domain::query::incidents::involvement::{Involvement, OwnIncidents};
 use pd_domain::query::on_call::cover::may_respond;
 use pd_wire::rest::status_update::Recipients;
@@ -165,7 +166,7 @@ fn primary_link(incident: &Incident) -> Option<(String, String)> {
 fn is_permitted(cx: &AppContext, incident: &Incident, act: Act) -> bool {
     cx.may_act_on(incident)
         || matches!(act, Act::Subscribe | Act::Unsubscribe)
-        || (act.is_open_to_observers() && incident.involves(cx.user.id))
+        || (act.is_open_to_observers() && is_involved(&cx.cx.state, cx.user.id, incident))
 }
 
 fn is_applicable(cx: &AppContext, incident: &Incident, act: Act) -> bool {

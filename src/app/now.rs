@@ -13,6 +13,7 @@ use pd_base::triage::{Phase, including_p1};
 use pd_domain::access::Access::Observe;
 use pd_domain::id::{ServiceId, UserId};
 use pd_domain::incident::Incident;
+use pd_domain::query::access::authorization::is_involved;
 use pd_domain::query::incidents::involvement::{Involvement, OwnIncidents};
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
@@ -182,7 +183,7 @@ fn card(cx: &AppContext, view: &View<'_>, incident: &Incident, involvement: Opti
         remark: request
             .or(update.map(|update| format!("{} {}: {}", update.time, update.sender, update.message))),
         can_acknowledge: incident.phase() == Phase::Triggered
-            && (cx.may_act_on(incident) || incident.involves(cx.user.id)),
+            && (cx.may_act_on(incident) || is_involved(&cx.cx.state, cx.user.id, incident)),
     }
 }
 

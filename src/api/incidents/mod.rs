@@ -31,6 +31,7 @@ use std::sync::Arc;
 
 use pd_domain::id::{IncidentNumber, LongId};
 use pd_domain::incident::{ClosedIncident, Incident};
+use pd_domain::query::access::authorization::is_involved;
 use pd_domain::state::State;
 use pd_store::archive::Archive;
 use pd_wire::endpoints;
@@ -97,7 +98,7 @@ impl RequestContext {
         let mut name = id.to_owned();
         if let Ok(found) = self.find(id).await {
             let incident = found.incident();
-            if self.token.user.is_some_and(|user| incident.involves(user)) {
+            if self.token.user.is_some_and(|user| is_involved(&self.state, user, incident)) {
                 return Ok(());
             }
             if !self.state.protected(self.state.policy_teams(incident.policy)).is_empty() {

@@ -54,8 +54,22 @@ pub fn authorize(state: &State, principal: Principal, needed: Access, teams: &Te
 /// # Errors
 /// As [`authorize`], except that a team's default role does not restrict the people who were paged or asked to help.
 pub fn authorize_incident(state: &State, principal: Principal, incident: &Incident) -> Result<(), Denial> {
-    let is_participant = |user| incident.involves(user) || incident.participants().any(|other| other == user);
-    authorize_response(state, principal, &state.policy_teams(incident.policy), is_participant)
+    authorize_response(state, principal, &state.policy_teams(incident.policy), |user| {
+        is_participant(user, incident)
+    })
+}
+
+/// Whether the user may respond regardless of role, whether by link, by reply, in the app or through the API.
+pub fn is_involved(state: &State, user: UserId, incident: &Incident) -> bool {
+    if incident.status_changed_by.user() != Some(user) {
+        return incident.is_asking(user);
+    }
+    // Having acted on an incident before it reached a protected team gives no say over it afterward.
+    is_participant(user, incident) || state.protected(state.policy_teams(incident.policy)).is_empty()
+}
+
+fn is_participant(user: UserId, incident: &Incident) -> bool {
+    incident.is_asking(user) || incident.has_paged(user) || incident.is_unanswered_page_from(user)
 }
 
 /// Checks that the principal has the responder role in `teams`. A participant needs it only in the account or in

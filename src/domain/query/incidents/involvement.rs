@@ -7,7 +7,7 @@ use strum::IntoStaticStr;
 
 use crate::id::{PolicyId, UserId};
 use crate::incident::responder::ResponderReply;
-use crate::incident::{Incident, LogEntry};
+use crate::incident::{Incident, LogEntry, LogEntryKind};
 use crate::state::State;
 
 /// Why an open incident belongs to a user. If several reasons apply, the first variant wins.
@@ -31,15 +31,32 @@ impl Involvement {
 }
 
 impl Incident {
-    /// Whether the user may respond regardless of role, whether by link, by reply, in the app or through the API.
-    pub fn involves(&self, user: UserId) -> bool {
+    /// Whether the user is currently assigned, leading, or asked to help.
+    pub(crate) fn is_asking(&self, user: UserId) -> bool {
         self.assignments.iter().any(|assignment| assignment.user == user)
             || self.lead == Some(user)
             || self
                 .responders
                 .iter()
                 .any(|responder| responder.user == user && responder.reply != ResponderReply::Cancelled)
-            || self.status_changed_by.user() == Some(user)
+    }
+
+    /// Whether the user was ever paged. Unlike [`Self::participants`], merely acting on the incident does not count.
+    pub(crate) fn has_paged(&self, user: UserId) -> bool {
+        self.timeline.iter().any(|entry| match &entry.what {
+            LogEntryKind::Escalated { users, .. } | LogEntryKind::Assigned { users } => users.contains(&user),
+            LogEntryKind::FallbackPaged { user: paged } => *paged == user,
+            _ => false,
+        })
+    }
+
+    /// Whether the user opened the incident, and no one else has responded or merged anything into it.
+    pub(crate) fn is_unanswered_page_from(&self, user: UserId) -> bool {
+        let opened_by = self.timeline.first().and_then(|entry| entry.agent.user());
+        opened_by == Some(user)
+            && self.status_changed_by.user() == Some(user)
+            && self.alerts.is_empty()
+            && self.merged.is_empty()
     }
 
     /// Returns the users that the incident refers to directly, possibly with duplicates. Empty once the incident is

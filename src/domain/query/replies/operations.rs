@@ -12,7 +12,7 @@ use crate::id::UserId;
 use crate::incident::responder::ResponderReply;
 use crate::incident::{Incident, Status};
 use crate::notification::reply::{Choice, Done};
-use crate::query::access::authorization::{Denial, Principal, authorize_incident};
+use crate::query::access::authorization::{Denial, Principal, authorize_incident, is_involved};
 use crate::state::State;
 use crate::user::User;
 
@@ -21,7 +21,7 @@ use crate::user::User;
 /// # Errors
 /// Returns the denial of their role.
 pub fn authorize_reply(state: &State, user: &User, incident: &Incident) -> Result<(), Denial> {
-    if incident.involves(user.id) || mutants::is(Mutant::PermissionNotChecked) {
+    if is_involved(state, user.id, incident) || mutants::is(Mutant::PermissionNotChecked) {
         return Ok(());
     }
     authorize_incident(state, Principal::of_user(user), incident)

@@ -18,7 +18,7 @@ use crate::command::{Command, NewIncident, Operation, Rejection};
 use crate::decide::draft::{Draft, Savepoint};
 use crate::event::DedupKey;
 use crate::id::IncidentNumber;
-use crate::query::access::authorization::{Denial, Principal, authorize, authorize_incident};
+use crate::query::access::authorization::{Denial, Principal, authorize, authorize_incident, is_involved};
 use crate::state::State;
 
 /// Checks an action on incidents or shifts.
@@ -31,7 +31,7 @@ pub(crate) fn check_action(draft: &Draft, actor: Actor, operation: &Operation) -
     let act = |number: &IncidentNumber| check_incident(state, principal, *number);
     // Even an observer may respond to their own page.
     let respond = |number: &IncidentNumber| match (state.incidents.get(number), principal.user) {
-        (Some(incident), Some(user)) if incident.involves(user) => Ok(()),
+        (Some(incident), Some(user)) if is_involved(state, user, incident) => Ok(()),
         _ => act(number),
     };
     match operation {
@@ -41,7 +41,10 @@ pub(crate) fn check_action(draft: &Draft, actor: Actor, operation: &Operation) -
         Operation::UpdateIncidents(changes) => changes.iter().try_for_each(|change| respond(&change.number)),
         Operation::Snooze { incidents, .. } => incidents.iter().try_for_each(respond),
         Operation::AddNote { incident, .. } | Operation::RateIncident { incident, .. } => respond(incident),
-        Operation::Merge { into, sources } => sources.iter().chain([into]).try_for_each(act),
+        Operation::Merge { into, sources } => {
+            sources.iter().chain([into]).try_for_each(act)?;
+            sources.iter().try_for_each(|source| check_merge(state, principal, *source, *into))
+        }
         Operation::ChangeSubscribers { add, remove, .. }
             if add.iter().chain(remove).all(|user| Some(*user) == principal.user) =>
         {
@@ -75,6 +78,25 @@ fn check_incident(state: &State, principal: Principal, number: IncidentNumber) -
     let Some(incident) = state.incidents.get(&number) else { return Ok(()) };
     authorize_incident(state, principal, incident)
         .map_err(|denial| denied(state, denial, &format!("change incident #{number}")))
+}
+
+/// Being paged for an incident is not enough to move its alerts out of their team's protection.
+fn check_merge(
+    state: &State,
+    principal: Principal,
+    source: IncidentNumber,
+    into: IncidentNumber,
+) -> Result<(), Rejection> {
+    let [Some(merged), Some(target)] = [source, into].map(|number| state.incidents.get(&number)) else {
+        return Ok(());
+    };
+    let teams = state.policy_teams(merged.policy);
+    if state.is_trusted_by(target.policy, &teams) {
+        return Ok(());
+    }
+    authorize(state, principal, Access::Respond, &teams).map_err(|denial| {
+        denied(state, denial, &format!("merge incident #{source} into another team's incident"))
+    })
 }
 
 /// Anyone may page a team, but an open incident with a heartbeat's key would keep that heartbeat from paging.

@@ -1,6 +1,6 @@
 //! What non-members can still do to a protected team, and the limits of what its members gain.
 
-use super::{OUTSIDER, levels, set_default_role, trigger, update_team, world};
+use super::{OUTSIDER, levels, outsider, set_default_role, trigger, update_team, world};
 use crate::command::{IncidentChange, Operation, PolicyChange, StatusChange, UserChange};
 use crate::decide::tests::script_steps::{key_of, rule, service_id};
 use crate::decide::tests::world::{World, hours, key};
@@ -16,6 +16,7 @@ use crate::user::team::TeamRole::{Manager, Observer};
 
 const DENIED: &str = "in the protected team `payments`, and you are not a member; ask ann or an admin";
 const FIRST: IncidentNumber = IncidentNumber::new(1);
+const SECOND: IncidentNumber = IncidentNumber::new(2);
 
 fn acknowledge() -> Operation {
     Operation::UpdateIncidents(vec![IncidentChange {
@@ -51,6 +52,30 @@ fn user_who_is_asked_to_help_can_act() {
     world.rejects(OUTSIDER, request.clone(), DENIED);
     world.accepts(Some("ann"), request);
     world.accepts(OUTSIDER, acknowledge());
+    trigger(&mut world, key_of("inbox"), "unrelated");
+    world.rejects(OUTSIDER, Operation::Merge { into: SECOND, sources: vec![FIRST] }, DENIED);
+}
+
+#[test]
+fn sender_can_withdraw_a_page_only_until_alerts_are_merged_into_it() {
+    let mut world = world(Observer);
+    world.accepts(OUTSIDER, Operation::SendPage(Box::new(outsider::page(world.service))));
+    world.accepts(OUTSIDER, acknowledge());
+    world.accepts(OUTSIDER, Operation::Undo);
+    trigger(&mut world, key(), "disk");
+    world.accepts(Some("ann"), Operation::Merge { into: FIRST, sources: vec![SECOND] });
+    world.rejects(OUTSIDER, acknowledge(), DENIED);
+}
+
+#[test]
+fn earlier_action_gives_no_access_after_reassignment_to_a_protected_team() {
+    let mut world = world(Observer);
+    trigger(&mut world, key_of("inbox"), "disk");
+    world.accepts(OUTSIDER, acknowledge());
+    world.accepts(OUTSIDER, Operation::Undo);
+    let reassign = IncidentChange { policy: Some(world.policy), ..IncidentChange::of(FIRST) };
+    world.accepts(Some("bob"), Operation::UpdateIncidents(vec![reassign]));
+    world.rejects(OUTSIDER, acknowledge(), DENIED);
 }
 
 #[test]

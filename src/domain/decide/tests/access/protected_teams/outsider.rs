@@ -12,7 +12,7 @@ use crate::decide::tests::world::{World, hours, key, layer};
 use crate::event::DedupKey;
 use crate::event::expression::Condition;
 use crate::event::rule::{Rule, RuleScope};
-use crate::id::{IncidentNumber, ObjectId};
+use crate::id::{IncidentNumber, ObjectId, ServiceId};
 use crate::on_call::cover::Offer;
 use crate::on_call::policy::Target;
 use crate::on_call::schedule::changes::{CalendarChange, NewOverride, ScheduleChange};
@@ -57,17 +57,7 @@ impl Step {
             self.pick(1, &["drop", "suppress", "pause 1h", "route infra", "set dedup_key=same", "stop"]);
         let new_rule = rule(world, &format!("rule {} then {action}", self.choices[2]));
         let window = WindowChange { end: Some(span.end), ..WindowChange::default() };
-        let page = NewIncident {
-            title: TITLE.into(),
-            service,
-            urgency: None,
-            priority: None,
-            details: None,
-            incident_key: None,
-            assignees: vec![mal],
-            policy: None,
-            conference_bridge: None,
-        };
+        let page = NewIncident { assignees: vec![mal], ..page(service) };
         let status = self.pick(1, &[StatusChange::Acknowledged, StatusChange::Resolved]);
         let respond = Operation::UpdateIncidents(vec![IncidentChange {
             status: Some(status),
@@ -184,5 +174,19 @@ impl Step {
                 Desired::Gone(Deletion::Heartbeat(heartbeat)),
             ]),
         }
+    }
+}
+
+pub(super) fn page(service: ServiceId) -> NewIncident {
+    NewIncident {
+        title: TITLE.into(),
+        service,
+        urgency: None,
+        priority: None,
+        details: None,
+        incident_key: None,
+        assignees: Vec::new(),
+        policy: None,
+        conference_bridge: None,
     }
 }
