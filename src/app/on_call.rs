@@ -17,6 +17,7 @@ use pd_base::time::Timestamp;
 use pd_domain::access::Access::{Configure, ManageSelf, Observe, Respond};
 use pd_domain::id::ScheduleId;
 use pd_domain::on_call::schedule::{Schedule, TIME_MAX};
+use pd_domain::query::access::authorization::authorize_shifts;
 use pd_domain::span::Span;
 use pd_wire::endpoint::Call;
 use pd_wire::endpoints;
@@ -104,6 +105,7 @@ pub(crate) struct ScheduleCard {
     end: Option<String>,
     is_own_shift: bool,
     has_own_shifts: bool,
+    may_override: bool,
     /// The shift chart, or `None` if the schedule has too many shifts to render.
     pub(crate) chart: Option<ShiftChart>,
 }
@@ -167,6 +169,7 @@ pub(crate) fn card(cx: &AppContext, view: &View<'_>, schedule: &Schedule, range:
         end: shift.map(|shift| shift.span.end).filter(|end| *end < TIME_MAX).map(Timestamp::to_iso),
         is_own_shift: shift.is_some_and(|shift| shift.on_call.user == me),
         has_own_shifts: schedule.includes_user(me, cx.now),
+        may_override: authorize_shifts(view.state, cx.cx.principal(), schedule.id, |_| false).is_ok(),
         chart: (view.state.render_cost(schedule.id, range) <= COST_MAX)
             .then(|| ShiftChart::new(cx, view, schedule, &resolved.shifts(range), range)),
     }

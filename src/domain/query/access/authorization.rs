@@ -3,12 +3,13 @@
 //! Outside protected teams, the account role decides. In a protected team, a member has the higher of their account
 //! role and their team role, and a non-member has the lower of their account role and the team's default role.
 
+use pd_base::kind::Kind;
 use pd_base::text::some_of;
 
 use crate::access::Access;
 use crate::access::actor::Actor;
 use crate::access::token::Token;
-use crate::id::{TeamId, UserId};
+use crate::id::{ScheduleId, TeamId, UserId};
 use crate::incident::Incident;
 use crate::query::ownership::Teams;
 use crate::state::State;
@@ -72,9 +73,24 @@ fn is_participant(user: UserId, incident: &Incident) -> bool {
     incident.is_asking(user) || incident.has_paged(user) || incident.is_unanswered_page_from(user)
 }
 
+/// Checks that the principal may change shifts in a schedule. `is_own_change` says whether only their own are affected.
+///
+/// # Errors
+/// Both the schedule's owners and the teams that page it must allow the change.
+pub fn authorize_shifts(
+    state: &State,
+    principal: Principal,
+    schedule: ScheduleId,
+    is_own_change: impl Fn(UserId) -> bool,
+) -> Result<(), Denial> {
+    let id = schedule.object_id();
+    authorize_response(state, principal, &state.owners(Kind::Schedule, id), &is_own_change)?;
+    authorize_response(state, principal, &state.affected_teams(Kind::Schedule, id), &is_own_change)
+}
+
 /// Checks that the principal has the responder role in `teams`. A participant needs it only in the account or in
 /// one of the teams.
-pub(crate) fn authorize_response(
+fn authorize_response(
     state: &State,
     principal: Principal,
     teams: &Teams,

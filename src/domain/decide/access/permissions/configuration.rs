@@ -118,7 +118,11 @@ impl Comparison<'_> {
         }
         if exists {
             let action = self.action(if existed { "move" } else { "create" }, kind, id);
-            self.require(Configure, &self.new.affected_teams(kind, id), &action)?;
+            let teams = self.new.affected_teams(kind, id);
+            let can_name_team =
+                teams.is_empty() && matches!(kind, Kind::Schedule | Kind::Policy | Kind::TeamChannel);
+            let hint = if can_name_team { " without `--team`" } else { "" };
+            self.require(Configure, &teams, &format!("{action}{hint}"))?;
         }
         Ok(())
     }
@@ -127,7 +131,10 @@ impl Comparison<'_> {
         if self.old.object(kind, id).is_none() {
             return Ok(());
         }
-        self.require(Configure, &self.old.affected_teams(kind, id), &self.action(verb, kind, id))
+        let action = self.action(verb, kind, id);
+        // Using another team's object gives a protected team a veto, but no permission to change it.
+        self.require(Configure, &self.old.owners(kind, id), &action)?;
+        self.require(Configure, &self.old.affected_teams(kind, id), &action)
     }
 
     fn check_team(&self, id: TeamId) -> Result<(), Rejection> {
@@ -193,9 +200,17 @@ impl Comparison<'_> {
             }
             _ => old.iter().chain(&new).flat_map(|window| &window.services).copied().collect(),
         };
-        services.into_iter().try_for_each(|service| {
-            self.check_existing("change maintenance for", Kind::Service, service.object_id())
-        })
+        let is_shared = old.is_some_and(|window| window.services.len() > 1);
+        for service in services {
+            match self.check_existing("change maintenance for", Kind::Service, service.object_id()) {
+                Err(denial) if is_shared => {
+                    let hint = "to take only your own services out, list the others with `pd maintenance set --service`";
+                    return Err(Rejection::Denied { reason: format!("{denial}; {hint}").into() });
+                }
+                result => result?,
+            }
+        }
+        Ok(())
     }
 
     fn check_calendar(&self, id: CalendarId) -> Result<(), Rejection> {

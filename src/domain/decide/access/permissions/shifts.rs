@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 
 use super::denied;
@@ -13,7 +12,7 @@ use crate::id::{ScheduleId, UserId};
 use crate::on_call::cover::Offer;
 use crate::on_call::schedule::Schedule;
 use crate::on_call::schedule::changes::NewOverride;
-use crate::query::access::authorization::{Principal, authorize, authorize_response};
+use crate::query::access::authorization::{Principal, authorize, authorize_shifts};
 use crate::span::{Span, minus};
 use crate::state::State;
 
@@ -79,7 +78,7 @@ pub(super) fn check_time_off(state: &State, principal: Principal, user: UserId) 
     }
     authorize(state, principal, Access::Configure, &state.teams_paging(user)).map_err(|denial| {
         let name = state.user_name(user).map_or("this user", |name| name);
-        denied(state, denial, &format!("change time off for {name}"))
+        denied(state, denial, &format!("change time off for {name}, who can do so themselves"))
     })
 }
 
@@ -93,11 +92,10 @@ impl Caller<'_> {
     fn check_schedule(
         &self,
         id: ScheduleId,
-        is_own_change: impl FnOnce(&Schedule, UserId) -> bool,
+        is_own_change: impl Fn(&Schedule, UserId) -> bool,
     ) -> Result<(), Rejection> {
         let Some(schedule) = self.state.schedules.get(&id) else { return Ok(()) };
-        let teams = self.state.affected_teams(Kind::Schedule, id.object_id());
-        authorize_response(self.state, self.principal, &teams, |user| is_own_change(schedule, user))
+        authorize_shifts(self.state, self.principal, id, |user| is_own_change(schedule, user))
             .map_err(|denial| denied(self.state, denial, &format!("change shifts in `{}`", schedule.name)))
     }
 

@@ -8,7 +8,7 @@ use crate::event::expression::Condition;
 use crate::event::rule::{Rule, RuleScope};
 use crate::id::{IncidentNumber, IntegrationId};
 use crate::on_call::policy::Target;
-use crate::on_call::schedule::changes::NewOverride;
+use crate::on_call::schedule::changes::{NewOverride, ScheduleChange};
 use crate::service::maintenance::WindowChange;
 use crate::user::Role;
 use crate::user::team::TeamChange;
@@ -151,6 +151,10 @@ fn team_manager_cannot_take_over_other_objects_or_end_the_protection() {
         update_team(team, TeamChange { schedule: Some((other, true)), ..TeamChange::default() }),
         update_team(team, TeamChange { policy: Some((policy, true)), ..TeamChange::default() }),
         Operation::UpdatePolicy { id: world.policy, change: Box::new(page_other) },
+        Operation::UpdateSchedule {
+            id: world.schedule_id("shared"),
+            change: Box::new(ScheduleChange { name: Some("ours".into()), ..ScheduleChange::default() }),
+        },
     ] {
         world.rejects(Some("ann"), operation, "this needs the manager role in the account");
     }
