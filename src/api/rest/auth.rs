@@ -95,23 +95,30 @@ pub fn check_access(
         None => false,
     });
     if access >= route.access || is_own || is_decided_by_teams(state, token, &route) {
-        Ok(route)
-    } else {
-        Err(team_denial(state, token, &route, request.uri().path())
-            .unwrap_or_else(|| access_denied(state, token, route.access, now)))
+        return Ok(route);
     }
+    let mut error = team_denial(state, token, &route, request.uri().path())
+        .unwrap_or_else(|| access_denied(state, token, route.access, now));
+    if let Some(alternative) = team_alternative(state, token, &route) {
+        error = error.with_line(alternative);
+    }
+    Err(error)
+}
+
+/// Tells a team's members about the team's version of a route that needs an admin.
+fn team_alternative(state: &State, token: &Token, route: &Route) -> Option<String> {
+    let team = shell_quote(&state.teams.referrers(token.user?).next()?.name);
+    if route.path == APPLY.route.path {
+        // Commands that create users also use this route.
+        return Some(format!("a manager can invite users in the web app, or run `pd apply --team {team}`"));
+    }
+    (route.path == LIST_AUDIT_RECORDS.route.path)
+        .then(|| format!("for your team's log, run `pd audit --team {team}`"))
 }
 
 /// Returns a denial that names a protected team and who can help. The body has not been read yet, so the team is that
 /// of the object in the path, or else the caller's own.
 fn team_denial(state: &State, token: &Token, route: &Route, path: &str) -> Option<Error> {
-    if [APPLY.route.path, LIST_AUDIT_RECORDS.route.path].contains(&route.path) {
-        let team = &state.teams.referrers(token.user?).next()?.name;
-        return Some(Error::denied(format!(
-            "this needs the admin role, unless you limit it to a team: add `--team {}`",
-            shell_quote(team)
-        )));
-    }
     if RoleScope::of(route) != RoleScope::Team {
         return None;
     }

@@ -8,7 +8,7 @@ use pd_base::text::some_of;
 use pd_base::time::Timestamp;
 use pd_domain::access::Access;
 use pd_domain::event::rule::Rule;
-use pd_domain::id::{MaintenanceWindowId, ObjectId, PolicyId, ServiceId, TeamId};
+use pd_domain::id::{MaintenanceWindowId, ObjectId, PolicyId, ScheduleId, ServiceId, TeamId};
 use pd_domain::object::Object;
 use pd_domain::query::access::authorization::Principal;
 use pd_domain::query::ownership::Teams;
@@ -24,6 +24,7 @@ pub(crate) fn describe(before: &State, after: &State, now: Timestamp) -> Vec<Str
     let objects = after.changed_objects(before).map(|(kind, id)| match kind {
         Kind::Team => protection(before, after, id.into(), now),
         Kind::Policy => newly_shared(before, after, id.into()),
+        Kind::Schedule => Vec::from_iter(shared_rotation(before, after, id)),
         Kind::Window => window_scope(after, id.into(), now),
         _ => Vec::new(),
     });
@@ -99,6 +100,11 @@ fn side_effects(before: &State, after: &State, team: &Team, now: Timestamp) -> V
     for window in after.windows.values().filter(|window| !window.is_past(now)) {
         if services.iter().any(|id| before.window_covers(window, *id) != after.window_covers(window, *id)) {
             lines.push(format!("maintenance window `{}` {applies} to its services", window.description));
+        } else if team.is_protected() && services.iter().any(|id| after.window_covers(window, *id)) {
+            lines.push(format!(
+                "maintenance window `{}` still holds its alerts; see `pd maintenance list`",
+                window.description
+            ));
         }
     }
     if team.is_protected() && services.iter().any(|id| before.services.contains_key(id)) {
@@ -139,6 +145,16 @@ fn newly_shared(before: &State, after: &State, id: PolicyId) -> Vec<String> {
         );
     }
     lines
+}
+
+fn shared_rotation(before: &State, after: &State, id: ObjectId) -> Option<String> {
+    let old = before.schedules.get(&ScheduleId::from(id))?;
+    let new = after
+        .schedules
+        .get(&old.id)
+        .filter(|new| (&new.layers, &new.time_zone) != (&old.layers, &old.time_zone))?;
+    let teams = after.affected_teams(Kind::Schedule, id);
+    (teams.len() > 1).then(|| format!("schedule `{}` is shared by {}", new.name, team_names(after, &teams)))
 }
 
 fn window_scope(state: &State, id: MaintenanceWindowId, now: Timestamp) -> Vec<String> {

@@ -25,6 +25,7 @@ use crate::object::created_line;
 use crate::output::{escape, pretty};
 use crate::services::condition;
 use crate::session::Session;
+use crate::team_scope::require_support;
 
 pub use files::Files;
 pub use plan::{describe as describe_plan, effect as describe_move, summary as summarize_plan};
@@ -114,6 +115,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let options = ApplyOptions { dry_run: args.dry_run, prune: args.prune, can_prune: true, yes: args.yes };
     let client = session.client().await?;
     if let Some(name) = &args.team {
+        require_support(&client, "apply a team's file", "apply the whole account's files").await?;
         files.team =
             Some(lookup::find_for_removal(session, &client, Kind::Team, name).await?.head.id.clone());
     }

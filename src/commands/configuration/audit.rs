@@ -15,7 +15,7 @@ use crate::error::Exit;
 use crate::incidents::view::names;
 use crate::output::{Cell, Column, TimeFormat, column, shrinking};
 use crate::session::Session;
-use crate::team_scope::find_team;
+use crate::team_scope::{find_team, require_support};
 use crate::time_args::{Direction, ZoneArgs};
 
 const EXAMPLES: &str = "\
@@ -120,6 +120,9 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         session.out.warn(&error.to_string());
     }
     let client = session.client().await?;
+    if args.team.is_some() && !client.target().is_pagerduty() {
+        require_support(&client, "limit this command to a team", "omit --team").await?;
+    }
     let mut request = match &args.team {
         Some(name) => endpoints::LIST_TEAM_AUDIT_RECORDS.call_at(&find_team(&client, name).await?.id),
         None => endpoints::LIST_AUDIT_RECORDS.call(),

@@ -13,6 +13,7 @@ use crate::error::{CliError, Exit};
 use crate::lookup;
 use crate::output::{Format, escape_json, pretty};
 use crate::session::Session;
+use crate::team_scope::require_support;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -57,6 +58,9 @@ pub struct Args {
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
+    if args.team.is_some() && !client.target().is_pagerduty() {
+        require_support(&client, "limit this command to a team", "omit --team").await?;
+    }
     let call = match &args.team {
         Some(name) => endpoints::EXPORT_TEAM.call_at(&lookup::id(&client, Kind::Team, name).await?),
         None => endpoints::EXPORT_CONFIGURATION.call(),

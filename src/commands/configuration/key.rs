@@ -138,7 +138,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 }
 
 /// Lists tokens with their effective roles. A token's role is only an upper limit, so the table shows the lower of
-/// the token's role and its user's role.
+/// the token's role and its user's account role.
 async fn list_with_effective_roles(session: &mut Session) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     session.out.check_columns(&COLUMNS)?;
@@ -225,8 +225,10 @@ async fn warn_if_limited_by_user(session: &mut Session, client: &Client, token: 
     // The secret is shown only once, so a failed lookup must not keep it from being printed.
     let Ok(user) = client.one::<User>(&endpoints::GET_USER.call_at(&owner.id)).await else { return };
     if user.role.known().is_some_and(|role| rank(role) < rank(requested)) {
+        let exception =
+            if user.teams.is_empty() { "" } else { "; in protected teams, their team role also counts" };
         session.out.warn(&format!(
-            "this token is limited to the {} role, because it cannot have more permissions than {}",
+            "this token is limited to the {} role, because it cannot have more permissions than {}{exception}",
             arguments::role_label(user.role.as_str()),
             escape(&user.name)
         ));

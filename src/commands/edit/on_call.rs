@@ -13,6 +13,7 @@ use crate::error::CliError;
 use crate::lookup;
 use crate::output::escape;
 use crate::session::Session;
+use crate::team_scope::require_support;
 use crate::time_args::length;
 
 #[derive(Debug, clap::Args)]
@@ -49,6 +50,9 @@ impl Fields for Team {
 
     async fn change(self, team: &mut file::Team, _: &Session, client: &Client) -> anyhow::Result<()> {
         set_text(&mut team.description, self.description);
+        if self.default_role.is_some() {
+            require_support(client, "protect teams", "omit --default-role").await?;
+        }
         team.default_role = self.default_role.map(|role| role.as_str().to_owned());
         set_duration(&mut team.test_before_shift, self.test_before_shift);
         let members = team.members.get_or_insert_default();

@@ -31,6 +31,7 @@ fn protected_office() -> Office {
 fn protecting_a_team_first_shows_who_gains_and_loses_permissions() {
     let office = office();
     office.run(DROP_CRITICAL);
+    office.run("as mia pd maintenance create both --service network --service checkout --for 1d");
     assert_contains_all(
         &office.run("! as mia pd team set platform --default-role observer"),
         &["needs the admin role"],
@@ -48,6 +49,7 @@ fn protecting_a_team_first_shows_who_gains_and_loses_permissions() {
             "pat gains permission to change its configuration",
             "mia loses permission",
             "global rule `quiet` no longer applies",
+            "maintenance window `both` still holds its alerts",
         ],
     );
     assert!(!office.run("pd team show payments").contains("protected"));
@@ -56,6 +58,12 @@ fn protecting_a_team_first_shows_who_gains_and_loses_permissions() {
     // A file that does not mention the setting must not end the protection.
     office.run("echo 'teams = [{ name = \"payments\" }]' | pd apply -f -");
     assert_contains_all(&office.run("pd team show payments"), &["non-members are at most observers"]);
+    assert_contains_all(&office.run("! as pat pd maintenance end both"), &["`pd maintenance set --service`"]);
+    office.run("as pat pd maintenance set both --service network");
+    assert_contains_all(
+        &office.run("as pat pd key create ci --role manager"),
+        &["in protected teams, their team role also counts"],
+    );
 }
 
 #[test]
@@ -154,7 +162,10 @@ fn team_manager_applies_and_prunes_only_the_teams_own_file() {
         3,
         "as pat pd apply -f $HOME/payments.toml --team payments --prune --error-unchanged",
     );
-    assert_contains_all(&office.run("! as pat pd apply -f $HOME/payments.toml"), &["add `--team payments`"]);
+    assert_contains_all(
+        &office.run("! as pat pd apply -f $HOME/payments.toml"),
+        &["`pd apply --team payments`"],
+    );
 
     office.run(
         "pd service create old --policy payments; pd maintenance create patch --service network --for 1d",

@@ -11,7 +11,7 @@ use pd_wire::rest::envelope::One;
 use pd_wire::rest::user::{User, UserUpdate};
 
 /// The names of the service for the server's own incidents and of that service's initial escalation policy.
-const OWN_SERVICE: &str = "pd";
+pub(super) const OWN_SERVICE: &str = "pd";
 const FIRST_POLICY: &str = "default";
 const CONSOLE: &str = "console";
 

@@ -5,6 +5,8 @@ use pd_base::zone::Zone;
 use pd_commands::output::escape;
 use pd_wire::configuration::{Configuration, DurationValue, Layer, Policy, Schedule, Service, User};
 
+use super::first_user::OWN_SERVICE;
+
 /// The channels that setup can assign to new users but that need a provider on the server in order to work.
 const NEED_PROVIDER: [&str; 3] = ["email", "sms", "phone"];
 
@@ -71,8 +73,11 @@ fn escalation(policy: &Policy) -> String {
 fn service(service: &Service) -> Vec<String> {
     let sources = service.integrations.iter().flatten().filter_map(|integration| integration.kind.as_deref());
     let from: String = sources.map(|source| format!(" receives alerts from {source} and")).collect();
-    let head =
-        format!("Service {}{from} uses escalation policy {}.", service.name, service.escalation_policy);
+    let purpose = if service.name == OWN_SERVICE { ", on which pd reports its own problems," } else { "" };
+    let head = format!(
+        "Service {}{purpose}{from} uses escalation policy {}.",
+        service.name, service.escalation_policy
+    );
     let window = service.grouping.as_ref().and_then(|grouping| grouping.within.as_ref());
     let grouping = window.map(|window| {
         format!(

@@ -2,6 +2,8 @@
 //! in use: a service with open incidents, a schedule with current or future overrides, a team that owns other
 //! objects, a heartbeat with an open incident, or an active maintenance window.
 
+use pd_base::text::some_of;
+
 use super::super::object;
 use crate::access::actor::Agent;
 use crate::command::desired::Deletion;
@@ -94,7 +96,11 @@ fn check_no_incident(draft: &Draft, id: ServiceId) -> Result<(), Rejection> {
     let service = check::find::<Service>(draft, id)?;
     let open = draft.state.open_counts.get(&id).copied().unwrap_or_default();
     ensure_unused(open == OpenCount::default(), || {
-        format!("service `{}` has open incidents: resolve them first", service.name)
+        // Name them, because lists and bulk actions skip held incidents.
+        let open =
+            draft.state.incidents.values().filter(|incident| incident.service == id && incident.is_open());
+        let numbers = some_of(open.map(|incident| format!("#{}", incident.number)), 5);
+        format!("service `{}` has open incidents: resolve them first ({numbers})", service.name)
     })
 }
 
