@@ -133,6 +133,8 @@ pub struct Settings {
     pub streams_max: usize,
     /// Whether users who are on call together see each other's contact data.
     pub on_call_contacts: bool,
+    /// The names or IDs of the teams whose members follow SSO groups.
+    pub sso_teams: Vec<Arc<str>>,
     /// The channels for which a provider is configured.
     pub channels: BTreeSet<Channel>,
     /// The phone numbers and email addresses that messages are sent from.
@@ -150,6 +152,7 @@ impl Default for Settings {
             requests_per_minute: None,
             streams_max: 200,
             on_call_contacts: false,
+            sso_teams: Vec::new(),
             channels: BTreeSet::from([Channel::Console, Channel::Webhook, Channel::Email]),
             senders: BTreeMap::new(),
             address_rules: pd_channels::AddressRules::default(),

@@ -3,6 +3,7 @@
 pub(crate) mod audit;
 mod deletion_check;
 mod pruning;
+mod sso_members;
 pub mod tokens;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -72,7 +73,9 @@ fn export_for(cx: &RequestContext, team: Option<&Team>) -> ApiResult<One<Configu
     let priorities = priorities(cx)?;
     let now = cx.deps().clock.now();
     let viewer = cx.view()?.viewer;
-    Ok(One(pd_as_code::export(config_context(cx, &cx.state, &priorities, team, now), &viewer)))
+    let mut file = pd_as_code::export(config_context(cx, &cx.state, &priorities, team, now), &viewer);
+    sso_members::remove_from(cx, team, &mut file);
+    Ok(One(file))
 }
 
 async fn apply(cx: RequestContext, request: Apply) -> ApiResult<One<Plan>> {
@@ -136,7 +139,8 @@ struct DryRun {
 async fn plan(cx: &RequestContext, team: Option<&Team>, request: Apply) -> Result<DryRun, Error> {
     // Commands that change a single object apply it in one step, and never show what pruning would do.
     let is_reviewed = request.dry_run || request.expect.is_some();
-    let Apply { configuration, prune, prune_parts, rename, .. } = request;
+    let Apply { mut configuration, prune, prune_parts, rename, .. } = request;
+    let ignored_members = sso_members::remove_from(cx, team, &mut configuration);
     let priorities = priorities(cx)?;
     let now = cx.deps().clock.now();
     let (renaming, renamed) = rename.map(|rename| renaming(cx, rename)).transpose()?.unzip();
@@ -189,6 +193,8 @@ async fn plan(cx: &RequestContext, team: Option<&Team>, request: Apply) -> Resul
     }
     notes.extend(cx.policy_warnings(&state)?);
     notes.extend(time_zone_warnings(&cx.state, &state));
+    notes.extend(ignored_members);
+    notes.extend(sso_members::notes(cx, &state));
     notes.extend(first_ping::plan_notes(&cx.state, &state));
     let unnamed = if is_reviewed {
         pruning::preview(cx, state.clone(), &unnamed, now).await?

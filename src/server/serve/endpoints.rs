@@ -66,6 +66,12 @@ impl Server {
                 requests_per_minute: config.limits.requests_per_minute,
                 streams_max: usize::try_from(config.limits.streams).unwrap_or(usize::MAX),
                 on_call_contacts: config.on_call_contacts,
+                sso_teams: config
+                    .oidc
+                    .iter()
+                    .flat_map(|oidc| &oidc.teams)
+                    .map(|mapped| Arc::clone(&mapped.team))
+                    .collect(),
                 channels: self.sources.transports.usable(),
                 senders: self.sources.transports.senders(),
                 address_rules: self.sources.transports.address_rules(),

@@ -312,6 +312,23 @@ fn mapped_teams_follow_groups_at_each_sign_in() {
 }
 
 #[test]
+fn leaving_the_groups_ends_team_permissions_despite_files_and_unmapped_teams() {
+    let company = Company::new("", &format!("{ROLES}\n{TEAMS}"));
+    let office = &company.office;
+    office.run(
+        "pd team create payments me; pd team create search bob; pd team set search --default-role observer",
+    );
+    company.sign_in_with_groups(&["ops", "pay"]);
+    assert!(!office.run("pd export --team payments").contains("members"));
+    company.sign_in(bob(&json!({"groups": []}))).shows(403, &["none of the groups"]);
+    let file = r#"teams = [{ name = "payments", members = [{ user = "bob@example.org" }] }]"#;
+    assert!(
+        office.run(&format!("pd apply -f - --team payments <<< '{file}'")).contains("`members` is ignored")
+    );
+    assert_eq!([company.team_role("payments"), company.role("bob")], ["", "read_only_user"]);
+}
+
+#[test]
 fn team_sync_problems_are_reported_and_stop_neither_sign_in_nor_pages() {
     let company = Company::new("", &format!("{TEAMS}\n[oidc.teams.gone]\nmanager = 'old'"));
     let office = &company.office;
