@@ -17,9 +17,13 @@ use crate::rest::error::Error;
 /// Takes the self-monitoring service out of the objects to prune, along with the omitted objects that it pages through.
 /// Returns a note that lists them, if there are any.
 pub(super) fn keep_self_monitoring(state: &State, unmanaged: &mut Vec<Unmanaged>) -> Option<String> {
-    let service = state.services.with_name(OWN_SERVICE).next()?.id;
-    let mut kept = Vec::new();
-    let mut needed = vec![service.object_id()];
+    let service = state.services.with_name(OWN_SERVICE).next()?;
+    let label = |object: Unmanaged| format!("{} `{}`", object.kind, object.name);
+    // The server sends its events to the first integration.
+    let integration = service.integrations.first().map(|first| Deletion::Integration(service.id, first.id));
+    let mut kept: Vec<String> =
+        unmanaged.extract_if(.., |object| Some(object.deletion) == integration).map(label).collect();
+    let mut needed = vec![service.id.object_id()];
     while let Some(id) = needed.pop() {
         let is_needed = |object: &Unmanaged| object.deletion.object().1 == id && !is_part(object);
         let Some(index) = unmanaged.iter().position(is_needed) else { continue };
@@ -33,7 +37,7 @@ pub(super) fn keep_self_monitoring(state: &State, unmanaged: &mut Vec<Unmanaged>
                 needed.extend(state.owners(kind, id).into_iter().map(TeamId::object_id));
             }
         }
-        kept.push(format!("{} `{}`", object.kind, object.name));
+        kept.push(label(object));
     }
     (!kept.is_empty())
         .then(|| format!("not pruned, because pd needs them to report its own problems: {}", kept.join(", ")))

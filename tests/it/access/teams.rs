@@ -221,4 +221,7 @@ fn self_monitoring_service_is_never_pruned() {
         office.run("printf 'services = []\\nescalation_policies = []' | pd apply -f - --prune --yes");
     assert_contains_all(&output, &["not pruned", "service `pd`, escalation policy `default`"]);
     assert_eq!(office.run("pd service list --jq '.[].name'"), "pd\n");
+    let file = r#"services = [{ name = "pd", escalation_policy = "default", integrations = [] }]"#;
+    office.run(&format!("pd apply -f - --prune --yes <<< '{file}'"));
+    assert_contains_all(&office.run("pd export"), &["Self-monitoring"]);
 }

@@ -168,3 +168,11 @@ fn set_role(world: &mut World, name: &str, role: Role) {
     let change = Box::new(UserChange { role: Some(role), ..UserChange::default() });
     world.accepts(None, Operation::UpdateUser { id: world.user(name), change });
 }
+
+#[test]
+fn protection_is_rejected_until_every_server_can_enforce_it() {
+    let mut world = world(Manager);
+    world.state.format = crate::format::FORMAT_7;
+    let change = TeamChange { default_role: Some(Observer), ..TeamChange::default() };
+    world.rejects(None, update_team(world.team_id("payments"), change), "run `pd store upgrade`");
+}
