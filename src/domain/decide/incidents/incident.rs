@@ -143,7 +143,7 @@ pub(crate) fn update(
     Ok(CommandOutput::Changed)
 }
 
-fn only_resolves(change: &IncidentChange) -> bool {
+pub(crate) fn only_resolves(change: &IncidentChange) -> bool {
     let IncidentChange { number, status, resolution, if_open, .. } = change.clone();
     status == Some(StatusChange::Resolved)
         && *change == IncidentChange { status, resolution, if_open, ..IncidentChange::of(number) }

@@ -11,6 +11,7 @@ use crate::access::actor::Actor;
 use crate::access::token::Token;
 use crate::id::{ScheduleId, TeamId, UserId};
 use crate::incident::Incident;
+use crate::incident::responder::ResponderReply;
 use crate::query::ownership::Teams;
 use crate::state::State;
 use crate::user::team::{Team, TeamRole};
@@ -56,21 +57,19 @@ pub fn authorize(state: &State, principal: Principal, needed: Access, teams: &Te
 /// As [`authorize`], except that a team's default role does not restrict the people who were paged or asked to help.
 pub fn authorize_incident(state: &State, principal: Principal, incident: &Incident) -> Result<(), Denial> {
     authorize_response(state, principal, &state.policy_teams(incident.policy), |user| {
-        is_participant(user, incident)
+        incident.is_asking(user) || incident.has_paged(user)
     })
 }
 
 /// Whether the user may respond regardless of role, whether by link, by reply, in the app or through the API.
 pub fn is_involved(state: &State, user: UserId, incident: &Incident) -> bool {
-    if incident.status_changed_by.user() != Some(user) {
-        return incident.is_asking(user);
+    if incident.is_asking(user) {
+        return true;
     }
-    // Having acted on an incident before it reached a protected team gives no say over it afterward.
-    is_participant(user, incident) || state.protected(state.policy_teams(incident.policy)).is_empty()
-}
-
-fn is_participant(user: UserId, incident: &Incident) -> bool {
-    incident.is_asking(user) || incident.has_paged(user) || incident.is_unanswered_page_from(user)
+    let took_part = incident.status_changed_by.user() == Some(user)
+        || incident.reply_of(user) == Some(ResponderReply::Declined);
+    // In a protected team, a stale link or a bulk action from such a user must not stop the team's pages.
+    took_part && (incident.has_paged(user) || state.protected(state.policy_teams(incident.policy)).is_empty())
 }
 
 /// Checks that the principal may change shifts in a schedule. `is_own_change` says whether only their own are affected.

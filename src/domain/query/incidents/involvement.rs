@@ -31,23 +31,32 @@ impl Involvement {
 }
 
 impl Incident {
-    /// Whether the user is currently assigned, leading, or asked to help.
+    /// Whether the user is assigned, is leading, or has been asked to help and has not declined.
     pub(crate) fn is_asking(&self, user: UserId) -> bool {
         self.assignments.iter().any(|assignment| assignment.user == user)
             || self.lead == Some(user)
-            || self
-                .responders
-                .iter()
-                .any(|responder| responder.user == user && responder.reply != ResponderReply::Cancelled)
+            || matches!(self.reply_of(user), Some(ResponderReply::Pending | ResponderReply::Joined))
     }
 
-    /// Whether the user was ever paged. Unlike [`Self::participants`], merely acting on the incident does not count.
+    pub(crate) fn reply_of(&self, user: UserId) -> Option<ResponderReply> {
+        self.responders.iter().find(|responder| responder.user == user).map(|responder| responder.reply)
+    }
+
+    /// Whether the user has been paged since the incident got its current policy.
     pub(crate) fn has_paged(&self, user: UserId) -> bool {
-        self.timeline.iter().any(|entry| match &entry.what {
-            LogEntryKind::Escalated { users, .. } | LogEntryKind::Assigned { users } => users.contains(&user),
-            LogEntryKind::FallbackPaged { user: paged } => *paged == user,
-            _ => false,
-        })
+        for entry in self.timeline.iter().rev() {
+            match &entry.what {
+                LogEntryKind::Escalated { users, .. } | LogEntryKind::Assigned { users }
+                    if users.contains(&user) =>
+                {
+                    return true;
+                }
+                LogEntryKind::FallbackPaged { user: paged } if *paged == user => return true,
+                LogEntryKind::PolicyChanged { .. } => break,
+                _ => {}
+            }
+        }
+        false
     }
 
     /// Whether the user opened the incident, and no one else has responded or merged anything into it.

@@ -53,8 +53,7 @@ fn has_acknowledged(user: UserId, incident: &Incident) -> bool {
 
 /// Returns the effect of this user's choice on the incident, or `None` if it changes nothing.
 pub(super) fn effect(state: &State, user: UserId, choice: &Choice, incident: &Incident) -> Option<Done> {
-    let request_reply =
-        incident.responders.iter().find(|responder| responder.user == user).map(|responder| responder.reply);
+    let request_reply = incident.reply_of(user);
     match (choice, request_reply) {
         // Notes can also be added to resolved incidents.
         (Choice::Note(_), _) => incident.accepts_notes().then_some(Done::Noted),

@@ -14,8 +14,9 @@ use pd_base::mutants::{self, Mutant};
 pub use self::configuration::authorize_configuration;
 use crate::access::Access;
 use crate::access::actor::Actor;
-use crate::command::{Command, NewIncident, Operation, Rejection};
+use crate::command::{Command, IncidentChange, NewIncident, Operation, Rejection};
 use crate::decide::draft::{Draft, Savepoint};
+use crate::decide::incidents::incident::only_resolves;
 use crate::event::DedupKey;
 use crate::id::IncidentNumber;
 use crate::query::access::authorization::{Denial, Principal, authorize, authorize_incident, is_involved};
@@ -38,7 +39,10 @@ pub(crate) fn check_action(draft: &Draft, actor: Actor, operation: &Operation) -
         Operation::CreateIncident(new) | Operation::SendPage(new) => {
             check_incident_key(state, principal, new)
         }
-        Operation::UpdateIncidents(changes) => changes.iter().try_for_each(|change| respond(&change.number)),
+        Operation::UpdateIncidents(changes) => changes
+            .iter()
+            .filter(|change| !withdraws_own_page(state, principal, change))
+            .try_for_each(|change| respond(&change.number)),
         Operation::Snooze { incidents, .. } => incidents.iter().try_for_each(respond),
         Operation::AddNote { incident, .. } | Operation::RateIncident { incident, .. } => respond(incident),
         Operation::Merge { into, sources } => {
@@ -78,6 +82,12 @@ fn check_incident(state: &State, principal: Principal, number: IncidentNumber) -
     let Some(incident) = state.incidents.get(&number) else { return Ok(()) };
     authorize_incident(state, principal, incident)
         .map_err(|denial| denied(state, denial, &format!("change incident #{number}")))
+}
+
+/// The sender of a page may resolve it. Acknowledging it would leave it open without paging anyone.
+fn withdraws_own_page(state: &State, principal: Principal, change: &IncidentChange) -> bool {
+    let sent = state.incidents.get(&change.number).zip(principal.user);
+    only_resolves(change) && sent.is_some_and(|(incident, user)| incident.is_unanswered_page_from(user))
 }
 
 /// Being paged for an incident is not enough to move its alerts out of their team's protection.

@@ -51,6 +51,9 @@ fn user_who_is_asked_to_help_can_act() {
     };
     world.rejects(OUTSIDER, request.clone(), DENIED);
     world.accepts(Some("ann"), request);
+    world.accepts(OUTSIDER, Operation::ReplyToRequest { incident: FIRST, joined: false });
+    world.rejects(OUTSIDER, acknowledge(), DENIED);
+    world.accepts(OUTSIDER, Operation::ReplyToRequest { incident: FIRST, joined: true });
     world.accepts(OUTSIDER, acknowledge());
     trigger(&mut world, key_of("inbox"), "unrelated");
     world.rejects(OUTSIDER, Operation::Merge { into: SECOND, sources: vec![FIRST] }, DENIED);
@@ -59,12 +62,16 @@ fn user_who_is_asked_to_help_can_act() {
 #[test]
 fn sender_can_withdraw_a_page_only_until_alerts_are_merged_into_it() {
     let mut world = world(Observer);
+    let resolve = IncidentChange { status: Some(StatusChange::Resolved), ..IncidentChange::of(FIRST) };
+    let withdraw = Operation::UpdateIncidents(vec![resolve]);
     world.accepts(OUTSIDER, Operation::SendPage(Box::new(outsider::page(world.service))));
-    world.accepts(OUTSIDER, acknowledge());
-    world.accepts(OUTSIDER, Operation::Undo);
+    world.rejects(OUTSIDER, acknowledge(), DENIED);
+    let before_withdrawal = world.state.clone();
+    world.accepts(OUTSIDER, withdraw.clone());
+    world.state = before_withdrawal;
     trigger(&mut world, key(), "disk");
     world.accepts(Some("ann"), Operation::Merge { into: FIRST, sources: vec![SECOND] });
-    world.rejects(OUTSIDER, acknowledge(), DENIED);
+    world.rejects(OUTSIDER, withdraw, DENIED);
 }
 
 #[test]
@@ -75,6 +82,8 @@ fn earlier_action_gives_no_access_after_reassignment_to_a_protected_team() {
     world.accepts(OUTSIDER, Operation::Undo);
     let reassign = IncidentChange { policy: Some(world.policy), ..IncidentChange::of(FIRST) };
     world.accepts(Some("bob"), Operation::UpdateIncidents(vec![reassign]));
+    // Eve was paged, but by the previous policy.
+    world.rejects(Some("eve"), acknowledge(), DENIED);
     world.rejects(OUTSIDER, acknowledge(), DENIED);
 }
 
