@@ -95,15 +95,21 @@ pub fn policy_of(state: &State, target: ObjectId) -> Result<PolicyId, Error> {
     })
 }
 
-/// Returns the policies that page a user, followed by the policies of the user's teams.
-fn policies_of(state: &State, user: UserId) -> impl Iterator<Item = PolicyId> {
+/// Returns the policies that page a user, followed by the policies of the user's teams. Those of the user's
+/// protected teams come first, because any other team could add the user to a policy and so gain control of their pages.
+fn policies_of(state: &State, user: UserId) -> Vec<PolicyId> {
     let by_schedule =
         state.schedules.referrers(user).flat_map(|schedule| state.policies.referrers(schedule.id));
     let by_team = state.teams.referrers(user).flat_map(|team| team.policies.iter().copied());
-    by_schedule
+    let mut policies: Vec<PolicyId> = by_schedule
         .chain(state.permanent_levels(user).map(|(policy, _)| policy))
         .map(|policy| policy.id)
         .chain(by_team)
+        .collect();
+    policies.sort_by_key(|policy| {
+        !state.teams.referrers(*policy).any(|team| team.is_protected() && team.role_of(user).is_some())
+    });
+    policies
 }
 
 /// Finds the first policy that has an enabled service, and returns that policy's oldest enabled service. The

@@ -70,7 +70,11 @@ fn auto_resolve(draft: &mut Draft, number: IncidentNumber) {
     // and resolving the incident would cancel its pages.
     let is_late = incident.hold.is_none()
         && incident.auto_resolve_at.is_some_and(|at| draft.now.since(at) > LATE_AFTER);
-    let starts_over = is_late || incident.has_reached_nobody();
+    // Another team's timeout must not end a protected team's escalation.
+    let is_protected = incident.hold.is_none()
+        && escalation::is_triggered(incident)
+        && draft.state.has_foreign_service(incident);
+    let starts_over = is_late || is_protected || incident.has_reached_nobody();
     let counted_from = if starts_over { Some(draft.now) } else { incident.last_retried_at() };
     let until = counted_from.map(|from| from.plus(timeout)).filter(|until| *until > draft.now);
     if let Some(until) = until.filter(|_| draft.state.has_format_8()) {

@@ -5,8 +5,11 @@ use std::collections::BTreeSet;
 use pd_base::kind::Kind;
 
 use crate::id::{
-    CalendarId, HeartbeatId, MaintenanceWindowId, ObjectId, PolicyId, ServiceId, TeamId, UserId,
+    CalendarId, HeartbeatId, IncidentNumber, MaintenanceWindowId, ObjectId, PolicyId, ServiceId, TeamId,
+    UserId,
 };
+use crate::incident::Incident;
+use crate::service::Service;
 use crate::state::State;
 
 pub type Teams = BTreeSet<TeamId>;
@@ -103,6 +106,23 @@ impl State {
     pub fn is_protected_service(&self, service: ServiceId) -> bool {
         self.services.get(&service).is_some_and(|service| {
             self.teams.referrers(service.escalation_policy).any(|team| team.is_protected())
+        })
+    }
+
+    /// Whether a protected team's incident is on a service that others manage.
+    pub(crate) fn has_foreign_service(&self, incident: &Incident) -> bool {
+        let service = self.services.get(&incident.service);
+        service.is_some_and(|service| {
+            !self.is_trusted_by(service.escalation_policy, &self.policy_teams(incident.policy))
+        })
+    }
+
+    /// Whether the service's new alerts may go to this incident. Once it has been handed to others, they could snooze
+    /// it, and with it every alert of a protected team that joins it.
+    pub(crate) fn may_receive_alerts(&self, number: IncidentNumber, service: &Service) -> bool {
+        self.incidents.get(&number).is_some_and(|incident| {
+            incident.policy == service.escalation_policy
+                || self.is_trusted_by(incident.policy, &self.policy_teams(service.escalation_policy))
         })
     }
 

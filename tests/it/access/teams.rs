@@ -100,6 +100,13 @@ fn protected_team_is_paged_whatever_another_teams_manager_does() {
 }
 
 #[test]
+fn page_to_a_member_belongs_to_their_protected_team() {
+    let office = protected_office();
+    office.run("pd policy level add platform schedule/payments; pd policy create direct pat --team payments; pd service set checkout --policy direct");
+    assert_contains_all(&office.run("pd page pat help --no-wait"), &["on service checkout"]);
+}
+
+#[test]
 fn unprotected_team_hears_about_outside_changes_and_reads_its_audit_log() {
     let office = office();
     assert_contains_all(

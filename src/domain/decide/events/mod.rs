@@ -285,6 +285,7 @@ fn trigger(
                 .or_else(|| reopen::find_snoozed(draft, service, integration, &evaluated.dedup_key))
                 .filter(|_| evaluated.paging != PagingDecision::Suppress)
         })
+        && draft.state.may_receive_alerts(number, service)
         && !needs_own_incident(draft, number, service, event, evaluated)
     {
         return join_incident(draft, number, service, integration, event, digest, evaluated);

@@ -27,7 +27,7 @@ pub(super) fn reopen(
     event: &Event,
 ) -> Option<(IncidentNumber, u32)> {
     let (number, alert) = find_reopenable(draft, service, integration, key)?;
-    let incident = draft.incident(number)?;
+    let incident = draft.incident(number).filter(|_| draft.state.may_receive_alerts(number, service))?;
     let urgency_change = service.next_urgency_change(incident.urgency, draft.now);
     draft.emit(Fact::IncidentReopened {
         number,

@@ -45,7 +45,10 @@ pub(super) fn page_again(draft: &mut Draft, incident: &Incident) {
 pub(crate) fn apply_scheduled(draft: &mut Draft, number: IncidentNumber) {
     let Some(incident) = draft.open_incident(number).cloned() else { return };
     let Some(due) = incident.urgency_change else { return };
-    change(draft, number, Agent::Service(incident.service), due.to);
+    // Low urgency stops the escalation, which another team's support hours must not do to a protected team.
+    if due.to == Urgency::High || !draft.state.has_foreign_service(&incident) {
+        change(draft, number, Agent::Service(incident.service), due.to);
+    }
     let service = draft.state.services.get(&incident.service);
     let next = service.and_then(|service| service.next_urgency_change(due.to, draft.now));
     draft.emit(Fact::UrgencyScheduled { number, change: next, at: draft.now });

@@ -1,8 +1,12 @@
 //! What non-members can still do to a protected team, and the limits of what its members gain.
 
+use std::time::Duration;
+
 use super::{OUTSIDER, levels, outsider, set_default_role, trigger, update_team, world};
-use crate::command::{IncidentChange, Operation, PolicyChange, StatusChange, UserChange};
-use crate::decide::tests::script_steps::{key_of, rule, service_id};
+use crate::command::{
+    IncidentChange, NewIncident, Operation, PolicyChange, ServiceChange, StatusChange, UserChange,
+};
+use crate::decide::tests::script_steps::{key_of, rule, service_id, set_up};
 use crate::decide::tests::world::{World, hours, key};
 use crate::event::expression::Condition;
 use crate::event::rule::{Rule, RuleScope};
@@ -85,6 +89,48 @@ fn earlier_action_gives_no_access_after_reassignment_to_a_protected_team() {
     // Eve was paged, but by the previous policy.
     world.rejects(Some("eve"), acknowledge(), DENIED);
     world.rejects(OUTSIDER, acknowledge(), DENIED);
+}
+
+#[test]
+fn new_alerts_neither_join_nor_reopen_an_incident_that_was_handed_to_another_team() {
+    for (status, dedup_key) in [(StatusChange::Acknowledged, "memory"), (StatusChange::Resolved, "disk")] {
+        let mut world = world(Observer);
+        set_up(&mut world, "group", "time");
+        let change =
+            ServiceChange { reopen_within: Some(Some(Duration::from_mins(10))), ..ServiceChange::default() };
+        world.accepts(None, Operation::UpdateService { id: world.service, change: Box::new(change) });
+        trigger(&mut world, key(), "disk");
+        let policy = Some(world.state.services[&service_id(&world, "infra")].escalation_policy);
+        world.accepts(
+            Some("ann"),
+            Operation::UpdateIncidents(vec![IncidentChange { policy, ..IncidentChange::of(FIRST) }]),
+        );
+        world.accepts(
+            OUTSIDER,
+            Operation::UpdateIncidents(vec![IncidentChange {
+                status: Some(status),
+                ..IncidentChange::of(FIRST)
+            }]),
+        );
+        world.wait_until(world.now.plus(Duration::from_mins(1)));
+        trigger(&mut world, key(), dedup_key);
+        assert_eq!(world.state.incidents[&SECOND].policy, world.policy, "{status:?}");
+    }
+}
+
+#[test]
+fn another_teams_auto_resolve_timeout_does_not_end_the_escalation() {
+    let mut world = world(Observer);
+    let infra = service_id(&world, "infra");
+    let change = ServiceChange {
+        auto_resolve_timeout: Some(Some(Duration::from_mins(10))),
+        ..ServiceChange::default()
+    };
+    world.accepts(OUTSIDER, Operation::UpdateService { id: infra, change: Box::new(change) });
+    let page = NewIncident { policy: Some(world.policy), ..outsider::page(infra) };
+    world.accepts(OUTSIDER, Operation::CreateIncident(Box::new(page)));
+    world.wait_until(hours(0, 1).end);
+    assert_eq!(assignees(&world), ["cid"]);
 }
 
 #[test]
