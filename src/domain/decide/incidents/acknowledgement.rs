@@ -39,11 +39,14 @@ pub(crate) fn acknowledge(draft: &mut Draft, number: IncidentNumber, by: Agent) 
         remind_at,
         hand_over_at,
     });
+    accept_pending_request(draft, number, by);
+}
+
+/// Accepts the responder request that is waiting for this user's reply, if there is one.
+pub(crate) fn accept_pending_request(draft: &mut Draft, number: IncidentNumber, by: Agent) {
     if let Agent::User(user) = by
-        && incident
-            .responders
-            .iter()
-            .any(|responder| responder.user == user && responder.reply == ResponderReply::Pending)
+        && let Some(incident) = draft.open_incident(number)
+        && incident.reply_of(user) == Some(ResponderReply::Pending)
     {
         draft.emit(Fact::ResponderReplied { number, user, reply: ResponderReply::Joined, by, at: draft.now });
     }

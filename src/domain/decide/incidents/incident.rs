@@ -245,7 +245,11 @@ fn change_status(draft: &mut Draft, by: Agent, change: &IncidentChange) {
         Some(StatusChange::Triggered) => {
             acknowledgement::unacknowledge(draft, number, by, UnacknowledgeReason::Requested);
         }
-        Some(StatusChange::Acknowledged) => acknowledgement::acknowledge(draft, number, by),
+        Some(StatusChange::Acknowledged) => {
+            acknowledgement::acknowledge(draft, number, by);
+            // A repeated acknowledgment changes nothing else, but the user may have been asked to help in between.
+            acknowledgement::accept_pending_request(draft, number, by);
+        }
         Some(StatusChange::Resolved) => {
             if let Some(content) = change.resolution.clone().filter(|text| !text.trim().is_empty()) {
                 draft.emit(Fact::NoteAdded { number, by, content, at: draft.written_at });

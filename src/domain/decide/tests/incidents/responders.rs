@@ -46,6 +46,17 @@ fn each_requested_responder_is_paged_separately() {
 }
 
 #[test]
+fn acknowledging_again_accepts_a_later_responder_request() {
+    check(
+        "0m trigger db; 1m ann ack 1; 2m bob ask 1 ann; 3m ann ack 1; 4m ann ack 1",
+        "0m: #1 opened, #1 level 1 ann, page ann
+         1m: #1 acknowledged
+         2m: ask ann
+         3m: ann joined",
+    );
+}
+
+#[test]
 fn responder_request_to_policy_pages_its_first_level() {
     let (mut world, _) = run("policy bob,cid 5m / ann 5m; 0m trigger db; 1m bob ack 1");
     let incident = IncidentNumber::new(1);
