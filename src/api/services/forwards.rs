@@ -15,7 +15,7 @@ use pd_wire::rest::reference::Reference;
 use crate::rest::context::RequestContext;
 use crate::rest::error::Error;
 use crate::rest::fields::contains;
-use crate::rest::listing::Filter;
+use crate::rest::listing::{Filter, TeamFilter};
 use crate::rest::resource::{self, Editable, Resource};
 use crate::routes::Routes;
 use crate::view::View;
@@ -53,10 +53,11 @@ impl Resource for Forward {
     }
 
     fn filter(cx: &RequestContext) -> Result<Filter<'_, Self>, Error> {
-        Ok(cx
-            .query
-            .get("query")
-            .map(|query| Box::new(move |forward: &Self| contains(&forward.name, query)) as _))
+        let query = cx.query.get("query").unwrap_or("");
+        let teams = TeamFilter::parse(&cx.query, &cx.state)?;
+        Ok(Some(Box::new(move |forward| {
+            contains(&forward.name, query) && teams.matches_service(&cx.state, forward.service)
+        })))
     }
 }
 

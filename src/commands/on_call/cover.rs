@@ -19,6 +19,7 @@ use crate::incidents::view::names;
 use crate::lookup;
 use crate::output::{Cell, Column, column, escape, shrinking, wide};
 use crate::session::Session;
+use crate::team_scope::TeamArgs;
 use crate::time_args::{self, WallClock, ZoneChoice};
 
 /// Request cover for a shift, or cover for a teammate
@@ -33,7 +34,7 @@ enum Command {
     Ask(Ask),
     /// List cover requests, newest first
     #[command(after_long_help = "Examples:\n  $ pd cover list")]
-    List,
+    List(TeamArgs),
     /// Show a cover request
     #[command(after_long_help = "Examples:\n  $ pd cover show 3")]
     Show {
@@ -125,9 +126,11 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     match args.command {
         Command::Ask(args) => ask(session, &client, args).await,
-        Command::List => {
+        Command::List(teams) => {
             session.out.check_columns(&COLUMNS)?;
-            let requests = client.all(&endpoints::LIST_COVER_REQUESTS.call()).await?;
+            let scope = teams.resolve(session, &client).await?;
+            let call = scope.add_to(&client, endpoints::LIST_COVER_REQUESTS.call()).await?;
+            let requests = client.all(&call).await?;
             let exit = session.list("cover_request", &requests, &COLUMNS, "no cover requests")?;
             shifts::note_zone(session, !requests.is_empty());
             Ok(exit)

@@ -15,7 +15,7 @@ use crate::edit;
 use crate::error::Exit;
 use crate::input::file_or_stdin;
 use crate::lookup;
-use crate::object::{Name, NamePart, Object, Removal, takes, with_field};
+use crate::object::{Name, Object, Removal, TeamList, takes, with_field};
 use crate::output::{Cell, Column, Tone, column, escape, shrinking, wide};
 use crate::session::Session;
 
@@ -40,7 +40,7 @@ enum Command {
     Create(Create),
     /// List forwarding destinations with their backlogs and errors
     #[command(after_long_help = "Examples:\n  $ pd forward list")]
-    List(NamePart),
+    List(TeamList),
     /// Show a forward with its backlog and last error
     #[command(after_long_help = "Examples:\n  $ pd forward show shop-pagerduty")]
     #[command(mut_arg("name", takes(Kind::Forward)))]
@@ -97,7 +97,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         Command::Change(command) => command.run(session).await,
         Command::Create(args) => create(session, args).await,
         Command::Show(args) => FORWARDS.show_columns(session, &args).await,
-        Command::List(args) => FORWARDS.list(session, args).await,
+        Command::List(args) => FORWARDS.list_by_team(session, args).await,
         Command::Delete(args) => {
             let describe_forward = |forward: &Forward| {
                 format!("the forward {} (queued events: {})", escape(&forward.name), forward.waiting)

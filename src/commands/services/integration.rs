@@ -27,6 +27,7 @@ use crate::lookup;
 use crate::object::with_field;
 use crate::output::{Cell, Column, column, escape, escape_lines, shrinking, wide};
 use crate::session::Session;
+use crate::team_scope::{TeamArgs, TeamScope};
 use crate::time_args;
 
 const KIND: &str = "integration";
@@ -58,8 +59,10 @@ enum Command {
     #[command(after_long_help = "Examples:\n  $ pd integration list shop")]
     List {
         /// Filter by service
-        #[arg(value_name = "SERVICE")]
+        #[arg(value_name = "SERVICE", conflicts_with = "team")]
         service: Option<String>,
+        #[command(flatten)]
+        teams: TeamArgs,
     },
     /// Show an integration's setup instructions
     #[command(after_long_help = "Examples:\n  $ pd integration show shop alertmanager")]
@@ -209,8 +212,12 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             let action = format!("change the integration {}", escape(&old.name));
             save(session, &client, &action, call, fields.read()?, fields.dry).await
         }
-        Command::List { service } => {
-            let found = list_all(&session.client().await?, service.as_deref()).await?;
+        Command::List { service, teams } => {
+            let client = session.client().await?;
+            let found = match service {
+                Some(name) => of_service(&client, &name).await?,
+                None => of_teams(&client, &teams.resolve(session, &client).await?).await?,
+            };
             session.list(
                 KIND,
                 &found,
@@ -265,19 +272,20 @@ fn title(integration: &Integration) -> String {
     escape(&format!("{} on {}", &integration.name, integration.service.name()))
 }
 
-async fn list_all(client: &Client, service: Option<&str>) -> anyhow::Result<Vec<Typed<Integration>>> {
-    let services: Vec<Typed<Service>> = match service {
-        Some(name) => {
-            let id = lookup::id(client, Kind::Service, name).await?;
-            vec![client.one(&endpoints::GET_SERVICE.call_at(&id).with(param::INCLUDE, "integrations")).await?]
-        }
-        None => client.all(&endpoints::LIST_SERVICES.call().with(param::INCLUDE, "integrations")).await?,
-    };
+async fn of_service(client: &Client, name: &str) -> anyhow::Result<Vec<Typed<Integration>>> {
+    let id = lookup::id(client, Kind::Service, name).await?;
+    let call = endpoints::GET_SERVICE.call_at(&id).with(param::INCLUDE, "integrations");
+    Ok(client.one(&call).await?.embedded()?)
+}
+
+async fn of_teams(client: &Client, scope: &TeamScope) -> anyhow::Result<Vec<Typed<Integration>>> {
+    let call = endpoints::LIST_SERVICES.call().with(param::INCLUDE, "integrations");
+    let services: Vec<Typed<Service>> = client.all(&scope.add_to(client, call).await?).await?;
     Ok(services.iter().map(Typed::embedded).collect::<Result<Vec<_>, _>>()?.concat())
 }
 
 async fn find(client: &Client, named: &Named) -> anyhow::Result<Typed<Integration>> {
-    let all = list_all(client, Some(&named.service)).await?;
+    let all = of_service(client, &named.service).await?;
     let name = escape(&named.integration);
     let hint =
         format!("run `pd integration list {}` to see names and IDs", escape(&shell_quote(&named.service)));

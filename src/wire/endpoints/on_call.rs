@@ -114,7 +114,7 @@ pub static LIST_SHIFTS: Endpoint<(), (), Many<AgendaEntry>> =
         .query(&[SINCE, UNTIL, USER_IDS, SCHEDULE_IDS, TEAM_IDS, TIME_ZONE])
         .slow();
 pub static LIST_COVER_REQUESTS: Endpoint<(), (), Paged<Cover>> =
-    extension("GET /cover_requests", Observe, "List cover requests").slow();
+    extension("GET /cover_requests", Observe, "List cover requests").query(&[TEAM_IDS]).slow();
 pub static REQUEST_COVER: Endpoint<(), One<CoverCreate>, One<Cover>> =
     extension("POST /cover_requests", Respond, "Request cover").query(&[DRY_RUN]).slow().status(201);
 pub static ACCEPT_COVER: Endpoint<Id, (), One<Effect>> =

@@ -141,7 +141,7 @@ pub static PING_WEBHOOK: Endpoint<Id, (), ()> =
     standard("POST /webhook_subscriptions/{id}/ping", Configure, "Ping a webhook").status(202);
 
 pub static LIST_FORWARDS: Endpoint<(), (), Paged<Forward>> =
-    extension("GET /forwards", Observe, "List forwards").query(&[QUERY]);
+    extension("GET /forwards", Observe, "List forwards").query(&[QUERY, TEAM_IDS]);
 pub static CREATE_FORWARD: Endpoint<(), One<ForwardSettings>, One<Forward>> =
     extension("POST /forwards", Configure, "Create a forward").limit(Document).status(201);
 pub static GET_FORWARD: Endpoint<Id, (), One<Forward>> =

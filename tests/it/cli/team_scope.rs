@@ -1,5 +1,6 @@
 //! `--team`, a context's default team, and bulk actions that span teams, against a real server.
 
+use pd_kit::mocks::http;
 use pd_kit::office::{Office, assert_contains_all, status};
 use pd_kit::rig::screen::Screen;
 
@@ -36,6 +37,14 @@ fn statuses(office: &Office) -> [String; 3] {
 #[test]
 fn lists_reports_and_check_are_limited_to_the_given_or_default_team() {
     let office = office();
+    let receiver = http::Server::start();
+    for (team, member, other) in [("payments", "pat", "sam"), ("search", "sam", "pat")] {
+        office.run(&format!(
+            "pd integration add {team}-api alertmanager; pd forward create {team}-api alertmanager {}
+            as {member} pd cover ask tomorrow --to {other}",
+            receiver.url()
+        ));
+    }
     assert_contains_all(&office.run("pd context set --team pay"), &["now defaults to team payments"]);
     for (command, payments, search) in [
         ("list", "refunds", "index"),
@@ -44,6 +53,9 @@ fn lists_reports_and_check_are_limited_to_the_given_or_default_team() {
         ("policy list", "payments-policy", "search-policy"),
         ("user list", "pat@", "sam@"),
         ("heartbeat list", "payments-job", "search-job"),
+        ("integration list", "payments-api", "search-api"),
+        ("forward list", "payments-api", "search-api"),
+        ("cover list", "payments-rotation", "search-rotation"),
         ("change list", "payments-api", "search-api"),
         ("oncall", "payments-policy", "search-policy"),
         ("check", "payments-job", "search-job"),
