@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use pd_base::encoding::shell_quote;
 use pd_base::kind::Kind;
 use pd_client::contexts::Contexts;
 use pd_client::names::{self, NameMatch};
@@ -161,6 +162,25 @@ pub(crate) fn have_common_team(first: &[Reference], second: &[Reference]) -> boo
 pub(crate) fn default_team(session: &Session, context: Option<&str>) -> anyhow::Result<Option<String>> {
     let Some(context) = context else { return Ok(None) };
     Ok(Contexts::load(&session.contexts_file()?)?.default_team(context).map(str::to_owned))
+}
+
+/// Looks up the owners of a new schedule or policy. The default team only filters, so this warns users who expect it to
+/// work like a namespace: their object would be unprotected, and missing from their lists.
+pub(crate) async fn owners_of_new(
+    session: &mut Session,
+    client: &Client,
+    names: &[String],
+) -> anyhow::Result<Option<Vec<String>>> {
+    if !names.is_empty() {
+        return Ok(Some(lookup::file_names(client, Kind::Team, names).await?));
+    }
+    if let Some(team) = default_team(session, client.target().context.as_deref())? {
+        session.out.warn(&format!(
+            "the default team does not own new objects; pass `--team {}` to `create`, or later to `set`",
+            escape(&shell_quote(&team))
+        ));
+    }
+    Ok(None)
 }
 
 /// Finds a team by its name, a part of its name, or its ID.

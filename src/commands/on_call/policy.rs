@@ -18,6 +18,7 @@ use crate::object::{Deletion, Name, Object, TeamList, head, takes};
 use crate::output::{Cell, Column, TimeFormat, column, escape, shrinking, wide};
 use crate::references::UsedBy;
 use crate::session::Session;
+use crate::team_scope::owners_of_new;
 use crate::{edit, lookup, time_args};
 
 /// Manage escalation policies
@@ -147,8 +148,7 @@ fn target_name(target: &TargetLink) -> String {
 async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     lookup::check_new(&client, Kind::Policy, &args.name).await?;
-    let teams =
-        Some(lookup::file_names(&client, Kind::Team, &args.team).await?).filter(|teams| !teams.is_empty());
+    let teams = owners_of_new(session, &client, &args.team).await?;
     let mut policy = Policy { name: args.name.clone(), num_loops: args.repeat, teams, ..Policy::default() };
     for names in &args.levels {
         let targets =

@@ -108,6 +108,16 @@ fn default_team_never_hides_the_users_own_incidents() {
 }
 
 #[test]
+fn creating_an_object_outside_the_default_team_warns() {
+    let office = office();
+    office.run("pd context set --team search");
+    for command in ["pd schedule create backup --weekly sam", "pd policy create backup sam"] {
+        assert!(!office.run(&format!("{command} --team search --dry-run")).contains("default team"));
+        assert_contains_all(&office.run(command), &["does not own new objects; pass `--team search`"]);
+    }
+}
+
+#[test]
 fn renamed_default_team_widens_views_but_not_bulk_actions() {
     let office = office();
     office.run(

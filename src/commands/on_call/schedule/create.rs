@@ -15,6 +15,7 @@ use crate::lookup;
 use crate::output::escape;
 use crate::services::maintenance;
 use crate::session::Session;
+use crate::team_scope::owners_of_new;
 use crate::time_args::{self, Direction, WallClock, ZoneArgs};
 
 const CREATE_EXAMPLES: &str = "\
@@ -115,8 +116,7 @@ pub(super) async fn create(session: &mut Session, args: Create) -> anyhow::Resul
         name: args.name.clone(),
         description: None,
         time_zone: clock.zone_name()?.to_owned(),
-        teams: Some(lookup::file_names(&client, Kind::Team, &args.team).await?)
-            .filter(|teams| !teams.is_empty()),
+        teams: owners_of_new(session, &client, &args.team).await?,
         layers: vec![args.rotation.layer(session, &client, &clock).await?],
     };
     let configuration = Configuration { schedules: Some(vec![schedule]), ..Configuration::default() };
