@@ -136,7 +136,11 @@ pub(super) fn team(out: &mut Builder, team: &Field, names: &Names) {
         out.note(&what, "its parent team");
     }
     if team["default_role"].one_of(&[("manager", false), ("none", true)]) == Some(true) {
-        out.note(&what, "its private visibility (in pd, all users can see its incidents)");
+        out.note(
+            &what,
+            "its private visibility (in pd, all users can see its incidents; to keep non-members from changing \
+            anything, run `pd team set NAME --default-role observer`)",
+        );
     }
     let mut members = Vec::new();
     for member in items(&team["members"]) {
@@ -161,8 +165,8 @@ pub(super) fn team(out: &mut Builder, team: &Field, names: &Names) {
 }
 
 /// Gives observers the `limited_user` role if they are responders in a team. In PagerDuty, team membership grants
-/// permissions, but in `pd` only the user's role does. Must be called after teams and policies have been
-/// translated.
+/// permissions, but imported teams are not protected, so only the user's role counts. Must be called after teams and
+/// policies have been translated.
 pub(super) fn adjust_roles(out: &mut Builder) {
     let mut users = out.file.users.take().unwrap_or_default();
     let members = out.file.teams.iter().flatten().flat_map(|team| team.members.iter().flatten());

@@ -143,7 +143,7 @@ fn every_field_is_imported_ignored_or_reported() {
             "the vendor `Acme Monitor` of integration `Events`",
             "the payload format of `Events` (pingdom_inbound_integration)",
             "legacy service event rules (pd pages for their alerts): `db`",
-            "team `secret`: its private visibility",
+            "team `secret`: its private visibility (in pd, all users can see its incidents; to keep non-members",
             "belongs to its escalation policy's teams): `db`",
             "schedules with the unsupported field `rotations.paused`",
             "incident workflows: `call the boss`",

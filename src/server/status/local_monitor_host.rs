@@ -282,8 +282,7 @@ impl MonitorHost for LocalMonitorHost {
     fn send_event<'a>(&'a self, action: &'a Action) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
             if matches!(action, Action::Trigger { .. }) {
-                // Recreate the self-monitoring service if necessary. `pd apply --prune` deletes it if the
-                // configuration files do not list it.
+                // Recreate the self-monitoring service if someone has deleted it.
                 let state = Arc::clone(&self.sources.incidents.state.borrow());
                 ensure_service(&self.commands, &state, &*self.ids, &self.sources.clock).await;
             }
