@@ -209,6 +209,8 @@ fn format_value(value: &Value) -> String {
         _ => format!("{name}={}", inline(value)),
     };
     let text = match value {
+        // An empty table turns a feature on, as with `grouping = {}`.
+        Value::Object(parts) if parts.is_empty() => "default settings".to_owned(),
         Value::Object(parts) => parts.iter().map(pair).collect::<Vec<_>>().join(" "),
         _ => inline(value),
     };

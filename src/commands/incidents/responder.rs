@@ -1,5 +1,6 @@
 //! `pd responder`: requests responders for an incident, and replies to those requests.
 
+use pd_base::encoding::shell_quote;
 use pd_base::kind::Kind;
 use pd_client::Client;
 use pd_client::Request;
@@ -108,7 +109,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let mut requested = Vec::new();
     let (call, action) = match &args.what {
         Command::Add { users, user, policy, message, .. } => {
-            requested = lookup::references(&client, Kind::User, &[users.as_slice(), user].concat()).await?;
+            requested = find_users(&client, &[users.as_slice(), user].concat()).await?;
             let policies = lookup::references(&client, Kind::Policy, policy).await?;
             let responder_request_targets =
                 targets(Kind::User, &requested).chain(targets(Kind::Policy, &policies)).collect();
@@ -160,6 +161,19 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     }
     session.out.object("responder_request", &request, |_| text, session.now())?;
     Ok(Exit::Ok)
+}
+
+/// Looks up the users to request. `pd page` accepts `team/NAME`, so people try it here as well.
+async fn find_users(client: &Client, names: &[String]) -> anyhow::Result<Vec<Reference>> {
+    let users = lookup::references(client, Kind::User, names).await;
+    if users.as_ref().is_err_and(lookup::is_not_found)
+        && let Some(team) = names.iter().find_map(|name| name.strip_prefix("team/"))
+    {
+        let hint =
+            format!("pass --policy with one from `pd policy list --team {}`", escape(&shell_quote(team)));
+        anyhow::bail!(CliError::not_found("a responder must be a user or an escalation policy", hint));
+    }
+    users
 }
 
 /// Fails if there is no request to cancel. The server would reject the call too, but would name only IDs.

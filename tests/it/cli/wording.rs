@@ -68,6 +68,22 @@ fn rejections_name_options_and_durations() {
 }
 
 #[test]
+fn requesting_a_team_as_a_responder_points_to_its_policies() {
+    let office = office();
+    office.trigger("shop", "disk full");
+    let output = office.run_with_exit_code(5, "pd responder add 1 team/ops");
+    assert_contains_all(&output, &["--policy", "pd policy list --team ops"]);
+}
+
+#[test]
+fn plan_shows_a_value_for_grouping_by_time() {
+    assert_contains_all(
+        &office().run("pd service set shop --group-by time"),
+        &["grouping: default settings"],
+    );
+}
+
+#[test]
 fn unknown_priority_does_not_match_the_start_of_an_id() {
     let office = office();
     let names = office.run("pd api GET /priorities --jq '.priorities[].name'");
