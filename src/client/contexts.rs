@@ -112,12 +112,12 @@ impl Contexts {
             Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
             Err(reason) => return Err(config::Error::Unreadable { path: path.to_path_buf(), reason }.into()),
         };
-        let exposed = fs::metadata(path).is_ok_and(|meta| meta.permissions().mode() & 0o077 != 0);
+        let is_shared = fs::metadata(path).is_ok_and(|meta| meta.permissions().mode() & 0o077 != 0);
         let file = path.display().to_string();
-        let (current, contexts, teams) = Reader::new(&file, &text).read(parse_contexts)?;
-        let exposed =
-            exposed && contexts.values().any(|context| matches!(context.token, Some(TokenSource::Inline(_))));
-        Ok(Self { path: path.to_path_buf(), current, contexts, teams, exposed })
+        let parsed = Reader::new(&file, &text).read(|top| parse_contexts(path, top))?;
+        let has_tokens =
+            parsed.contexts.values().any(|context| matches!(context.token, Some(TokenSource::Inline(_))));
+        Ok(Self { exposed: is_shared && has_tokens, ..parsed })
     }
 
     pub fn path(&self) -> &Path {
@@ -291,10 +291,7 @@ impl Contexts {
     }
 }
 
-/// Returns the name of the current context, all contexts, and their default teams.
-fn parse_contexts(
-    top: &mut Section<'_, '_>,
-) -> (Option<String>, BTreeMap<String, Context>, BTreeMap<String, String>) {
+fn parse_contexts(path: &Path, top: &mut Section<'_, '_>) -> Contexts {
     let current = top.text("current", |text| Ok(text.to_owned()));
     top.ignore("tui");
     let mut contexts = BTreeMap::new();
@@ -311,7 +308,7 @@ fn parse_contexts(
         let known = contexts.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
         top.report_key("current", format!("context `{name}` not found"), format!("contexts: {known}"));
     }
-    (current, contexts, teams)
+    Contexts { path: path.to_path_buf(), current, contexts, teams, exposed: false }
 }
 
 fn parse_context(name: &str, section: &mut Section<'_, '_>) -> Option<Context> {

@@ -7,7 +7,6 @@ use pd_domain::command::{CommandOutput, Operation};
 use pd_domain::id::{ScheduleId, UserId};
 use pd_domain::on_call::cover::{CoverRequest, CoverStatus, Offer};
 use pd_domain::on_call::schedule::Schedule;
-use pd_domain::query::ownership::Teams;
 use pd_domain::span::Span;
 use pd_wire::endpoints;
 use pd_wire::rest::analysis::Period;
@@ -18,6 +17,7 @@ use super::overrides::remaining_shift;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::{id_in_path, id_of, ids_of};
+use crate::rest::listing::TeamFilter;
 use crate::rest::ranges::{check_cost, parse_time};
 use crate::routes::Routes;
 
@@ -31,10 +31,10 @@ pub(crate) fn routes() -> Routes {
 
 /// Lists cover requests, newest first.
 async fn list(cx: RequestContext) -> ApiResult<Paged<Cover>> {
-    let teams = Teams::from_iter(cx.query.parse_all("team_ids", "a team ID")?);
-    let requests = cx.state.cover_requests.values().rev().filter(|request| {
-        let schedule = request.offer.schedule.object_id();
-        teams.is_empty() || !cx.state.affected_teams(Kind::Schedule, schedule).is_disjoint(&teams)
+    let teams = TeamFilter::parse(&cx.query, &cx.state)?;
+    let requests = cx.state.cover_requests.values().rev();
+    let requests = requests.filter(|request| {
+        teams.is_affected_by(&cx.state, Kind::Schedule, request.offer.schedule.object_id())
     });
     let (found, page) = cx.query.page()?.take_page(requests);
     Ok(Paged::new(found.into_iter().map(|request| show(&cx, request)).collect::<Result<_, _>>()?, page))

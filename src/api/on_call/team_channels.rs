@@ -5,7 +5,6 @@ use pd_channels::check_team_address;
 use pd_domain::command::Operation;
 use pd_domain::id::ObjectId;
 use pd_domain::notification::team_channel::TeamChannel;
-use pd_domain::query::ownership::Teams;
 use pd_domain::query::privacy::placeholder_id;
 use pd_domain::state::subscribers::Subscriber as _;
 use pd_pipeline::keyring::endpoint::EndpointChange;
@@ -18,7 +17,7 @@ use pd_wire::rest::team_channel::{self as wire, TeamChannelUpdate};
 use crate::rest::context::RequestContext;
 use crate::rest::error::{ApiResult, Error};
 use crate::rest::fields::{contains, id_of, ids_of};
-use crate::rest::listing::Filter;
+use crate::rest::listing::{Filter, TeamFilter};
 use crate::rest::resource::{self, Editable, Resource};
 use crate::routes::Routes;
 use crate::view::{View, health};
@@ -65,10 +64,10 @@ impl Resource for TeamChannel {
 
     fn filter(cx: &RequestContext) -> Result<Filter<'_, Self>, Error> {
         let query = cx.query.get("query").unwrap_or("");
-        let teams = Teams::from_iter(cx.query.parse_all("team_ids", "a team ID")?);
-        let is_used =
-            move |id| teams.is_empty() || !cx.state.affected_teams(Kind::TeamChannel, id).is_disjoint(&teams);
-        Ok(Some(Box::new(move |channel| contains(&channel.name, query) && is_used(channel.id))))
+        let teams = TeamFilter::parse(&cx.query, &cx.state)?;
+        Ok(Some(Box::new(move |channel| {
+            contains(&channel.name, query) && teams.is_affected_by(&cx.state, Kind::TeamChannel, channel.id)
+        })))
     }
 }
 

@@ -4,8 +4,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use pd_domain::id::{ObjectId, ServiceId, TeamId};
+use pd_base::kind::Kind;
+use pd_domain::id::{ObjectId, ServiceId};
 use pd_domain::object::{Object, Table};
+use pd_domain::query::ownership::Teams;
 use pd_domain::state::State;
 use pd_wire::rest::envelope::Page;
 
@@ -59,21 +61,28 @@ pub(crate) fn list_page<'a, T: Object>(
 }
 
 /// The `team_ids[]` filter of a list endpoint. If the parameter is absent, everything matches.
-pub(crate) struct TeamFilter(Option<BTreeSet<ObjectId>>);
+pub(crate) struct TeamFilter {
+    teams: Teams,
+    /// The teams' members, policies and schedules.
+    objects: BTreeSet<ObjectId>,
+}
 
 impl TeamFilter {
     /// Parses the filter from the query. Unknown teams match nothing.
     pub(crate) fn parse(query: &Query, state: &State) -> Result<Self, Error> {
-        let ids: Vec<TeamId> = query.parse_all("team_ids", "a team ID")?;
-        if ids.is_empty() {
-            return Ok(Self(None));
-        }
-        let teams = ids.iter().filter_map(|id| state.teams.get(id));
-        Ok(Self(Some(teams.flat_map(|team| team.references()).collect())))
+        let teams = Teams::from_iter(query.parse_all("team_ids", "a team ID")?);
+        let objects =
+            teams.iter().filter_map(|id| state.teams.get(id)).flat_map(|team| team.references()).collect();
+        Ok(Self { teams, objects })
     }
 
     pub(crate) fn is_set(&self) -> bool {
-        self.0.is_some()
+        !self.teams.is_empty()
+    }
+
+    /// Whether one of the teams owns or uses this object.
+    pub(crate) fn is_affected_by(&self, state: &State, kind: Kind, id: ObjectId) -> bool {
+        !self.is_set() || !state.affected_teams(kind, id).is_disjoint(&self.teams)
     }
 
     pub(crate) fn matches_service(&self, state: &State, id: ServiceId) -> bool {
@@ -82,13 +91,12 @@ impl TeamFilter {
 
     /// Whether any of the teams' services satisfies the predicate.
     pub(crate) fn any_service(&self, state: &State, predicate: impl Fn(ServiceId) -> bool) -> bool {
-        self.0.as_ref().is_none_or(|ids| {
-            ids.iter().flat_map(|id| state.services.referrers(*id)).any(|service| predicate(service.id))
-        })
+        let mut services = self.objects.iter().flat_map(|id| state.services.referrers(*id));
+        !self.is_set() || services.any(|service| predicate(service.id))
     }
 
     /// Whether this user, policy or schedule belongs to one of the teams.
     pub(crate) fn matches(&self, id: impl Into<ObjectId>) -> bool {
-        self.0.as_ref().is_none_or(|ids| ids.contains(&id.into()))
+        !self.is_set() || self.objects.contains(&id.into())
     }
 }

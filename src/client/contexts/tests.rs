@@ -117,7 +117,8 @@ fn error_for_invalid_config_file_includes_location_and_hint() {
             "f:3:1: only one of `token`, `token_file` and `token_command` can be set\n  keep only one of them",
         ),
     ] {
-        let error = Reader::new("f", text).read(parse_contexts).unwrap_err().to_string();
+        let error =
+            Reader::new("f", text).read(|top| parse_contexts(Path::new("f"), top)).unwrap_err().to_string();
         assert_eq!(error, expected, "{text}");
     }
 }
