@@ -67,6 +67,7 @@ pub(crate) fn release_text(reason: ReleaseReason) -> String {
         }
         ReleaseReason::NotSuppressed => "Paging started: received an event that no rule suppresses",
         ReleaseReason::Joined => "Paging started: an alert that requires paging was added to the incident",
+        ReleaseReason::NotPaused => "Paging started: the pause does not apply to the latest event",
         ReleaseReason::NotCovered => "Paging started: the maintenance window does not cover the latest event",
     }
     .to_owned()

@@ -41,4 +41,6 @@ pub enum ReleaseReason {
     Joined,
     /// The alert fired again with an event that does not match the maintenance window's condition. Since format 8.
     NotCovered,
+    /// The alert fired again with an event that is not paused. Since format 8.
+    NotPaused,
 }

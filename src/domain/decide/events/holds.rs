@@ -34,6 +34,27 @@ pub(super) fn release_if_uncovered(
     }
 }
 
+/// Ends or shortens a pause if this repeated trigger would page sooner on its own. For example, a rule that pauses
+/// warnings must not delay a critical alert.
+pub(super) fn release_if_not_paused(
+    draft: &mut Draft,
+    number: IncidentNumber,
+    event: &Event,
+    evaluated: &mut RulesResult,
+) {
+    let Some(incident) = draft.open_incident(number) else { return };
+    let Some(Hold { reason: HoldReason::Paused, until: Some(until) }) = incident.hold else { return };
+    if until <= draft.now || !draft.state.has_format_8() {
+        return;
+    }
+    let service = Arc::clone(&evaluated.service);
+    let own = own_hold(draft, &service, event, evaluated);
+    if own.as_ref().is_none_or(|own| own.until.is_some_and(|end| end < until)) {
+        draft.flush_repeats(number);
+        hold::shorten(draft, number, own, ReleaseReason::NotPaused);
+    }
+}
+
 /// Releases a suppressed incident as soon as a repeated trigger is not suppressed by any rule.
 pub(super) fn release_suppressed(draft: &mut Draft, number: IncidentNumber, evaluated: &RulesResult) {
     let suppressed = |incident: &&Arc<Incident>| {

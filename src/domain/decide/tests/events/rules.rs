@@ -51,6 +51,25 @@ fn suppressed_alert_pages_when_severity_increases() {
 }
 
 #[test]
+fn repeat_is_paused_no_longer_than_it_would_be_on_its_own() {
+    let start = "rule slow if source == 'slow' then pause 1h; rule brief if source == 'brief' then pause 5m; \
+                 rule lab if source == 'lab' then suppress; 0m trigger a source=slow";
+    for (source, expected) in [
+        ("prod", ", #1 released (NotPaused), #1 level 1 ann, page ann"),
+        ("brief", ", #1 paused until 6m"),
+        ("slow", ""),
+        ("lab", ""),
+    ] {
+        check(
+            &format!("{start}; 1m trigger a source={source}"),
+            &format!(
+                "0m: #1 opened, #1 slow: paused 3600s, #1 paused until 60m\n1m: #1 repeated 1{expected}"
+            ),
+        );
+    }
+}
+
+#[test]
 fn paused_alert_pages_only_if_still_firing() {
     check(
         "rule flap if component == 'link' then pause 5m; 0m trigger a component=link; 4m resolve a; 2h",
