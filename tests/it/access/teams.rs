@@ -100,6 +100,27 @@ fn protected_team_is_paged_whatever_another_teams_manager_does() {
 }
 
 #[test]
+fn merged_warning_pages_when_it_becomes_critical() {
+    for (default_role, target_urgency) in [("observer", "high"), ("manager", "low")] {
+        let office = office();
+        office.run(&format!(
+            "pd team set payments --default-role {default_role}
+            pd service set checkout --urgency severity; pd service set network --urgency {target_urgency}"
+        ));
+        let trigger = "pd trigger 'cards fail' --service checkout --dedup-key cards --severity";
+        office.run(&format!("{trigger} warning"));
+        office.wait_for_email("pat", "cards fail");
+        office.trigger("network", "packet loss");
+        office.wait_for_email("mia", "packet loss");
+        office.run("as pat pd merge 1 --into 2; as mia pd snooze 2 --for 7d");
+        office.skip_bundling_window();
+        office.run(&format!("{trigger} critical"));
+        office.wait_for_email("mia", "packet loss");
+        assert_eq!(status(&office, 2), "triggered");
+    }
+}
+
+#[test]
 fn page_to_a_member_belongs_to_their_protected_team() {
     let office = protected_office();
     office.run("pd policy level add platform schedule/payments; pd policy create direct pat --team payments; pd service set checkout --policy direct");

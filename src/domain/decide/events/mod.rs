@@ -257,8 +257,14 @@ fn apply_severity(
     }
     draft.flush_repeats(number);
     let before = draft.incident(number).and_then(|incident| urgency::max_severity(incident));
+    let previous =
+        draft.state.alert(AlertPosition { number, index: alert }).map(|(_, alert)| alert.severity());
     rules::record_severity(draft, number, evaluated);
     urgency::record_severity(draft, number, alert, severity);
+    let service = &evaluated.service;
+    if service.urgency(previous, draft.now) != service.urgency(Some(severity), draft.now) {
+        urgency::raise_for_moved_alert(draft, number, service, Agent::Integration(from));
+    }
     urgency::raise(draft, number, before, severity, Agent::Integration(from));
     true
 }

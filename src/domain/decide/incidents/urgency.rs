@@ -5,15 +5,17 @@ use std::sync::Arc;
 use super::acknowledgement;
 use crate::access::actor::Agent;
 use crate::decide::draft::Draft;
-use crate::decide::paging::escalation;
+use crate::decide::paging::{escalation, hold};
 use crate::event::Severity;
 use crate::event::rule::AmendedFields;
 use crate::fact::Fact;
 use crate::id::IncidentNumber;
 use crate::incident::{
-    Alert, CancelReason, EscalateReason, HoldReason, Incident, LogEntryKind, Status, UnacknowledgeReason,
+    Alert, CancelReason, EscalateReason, HoldReason, Incident, LogEntryKind, ReleaseReason, Status,
+    UnacknowledgeReason,
 };
 use crate::notification::purpose::Purpose;
+use crate::service::Service;
 use crate::user::Urgency;
 
 /// Changes an incident's urgency. Raising the urgency of an unacknowledged incident that has already paged its
@@ -129,6 +131,36 @@ pub(crate) fn raise(
 ) {
     let raised = |incident: &&Arc<Incident>| raises_urgency(draft, incident, before, severity);
     let Some(incident) = draft.open_incident(number).filter(raised).cloned() else { return };
+    set_high(draft, &incident, by);
+    notify_of_higher_severity(draft, &incident, by);
+}
+
+/// Pages for an alert that has become urgent on its own `service`, if its incident no longer follows that service:
+/// the alert was merged into another service's incident, or a protected team's incident was handed to others.
+pub(crate) fn raise_for_moved_alert(draft: &mut Draft, number: IncidentNumber, service: &Service, by: Agent) {
+    let Some(incident) = draft.open_incident(number).cloned() else { return };
+    if !draft.state.has_format_8() || !incident.scopes().any(|(id, _)| id == service.id) {
+        return;
+    }
+    let is_low = incident.urgency == Urgency::Low;
+    // Another team's snooze or hold must not silence the alert, even if their incident was urgent all along.
+    let has_left_team = !draft.state.may_receive_alerts(number, service);
+    let is_merged_into_low = is_low && incident.service != service.id;
+    if !has_left_team && !is_merged_into_low {
+        return;
+    }
+    if is_low {
+        set_high(draft, &incident, by);
+    }
+    if has_left_team && incident.hold.is_some() {
+        hold::release_and_page(draft, &incident, ReleaseReason::Joined);
+    } else {
+        notify_of_higher_severity(draft, &incident, by);
+    }
+}
+
+fn set_high(draft: &mut Draft, incident: &Incident, by: Agent) {
+    let number = incident.number;
     let at = draft.now;
     draft.emit(Fact::UrgencyChanged { number, by, urgency: Urgency::High, at });
     // As with a new incident, the urgency may be lowered again when support hours end.
@@ -137,9 +169,14 @@ pub(crate) fn raise(
     if next != incident.urgency_change {
         draft.emit(Fact::UrgencyScheduled { number, change: next, at });
     }
+}
+
+fn notify_of_higher_severity(draft: &mut Draft, incident: &Incident, by: Agent) {
     if incident.hold.is_some() {
         return;
     }
+    let number = incident.number;
+    let at = draft.now;
     if incident.snoozed && draft.state.has_format_8() {
         // A user who snoozed a warning must still be paged for a critical alert.
         acknowledgement::unacknowledge(draft, number, by, UnacknowledgeReason::UrgencyRaised);
@@ -150,7 +187,7 @@ pub(crate) fn raise(
         draft.emit(Fact::PagesRecalled { number, reason: CancelReason::UrgencyRaised, at });
         escalation::enter_level(draft, number, 1, 0, EscalateReason::Requested, by);
     } else {
-        page_again(draft, &incident);
+        page_again(draft, incident);
     }
 }
 

@@ -100,7 +100,10 @@ fn check_merge(
     let [Some(merged), Some(target)] = [source, into].map(|number| state.incidents.get(&number)) else {
         return Ok(());
     };
-    let teams = state.policy_teams(merged.policy);
+    // The services' teams count as well, or reassigning the incident first would get around this check.
+    let services = merged.scopes().map(|(service, _)| service).filter(|service| *service != target.service);
+    let mut teams = state.policy_teams(merged.policy);
+    teams.extend(services.flat_map(|service| state.service_teams(service)));
     if state.is_trusted_by(target.policy, &teams) {
         return Ok(());
     }

@@ -61,6 +61,12 @@ fn user_who_is_asked_to_help_can_act() {
     world.accepts(OUTSIDER, acknowledge());
     trigger(&mut world, key_of("inbox"), "unrelated");
     world.rejects(OUTSIDER, Operation::Merge { into: SECOND, sources: vec![FIRST] }, DENIED);
+    let policy = Some(world.state.incidents[&SECOND].policy);
+    world.accepts(
+        OUTSIDER,
+        Operation::UpdateIncidents(vec![IncidentChange { policy, ..IncidentChange::of(FIRST) }]),
+    );
+    world.rejects(OUTSIDER, Operation::Merge { into: SECOND, sources: vec![FIRST] }, DENIED);
 }
 
 #[test]
