@@ -6,6 +6,7 @@ use pd_base::time::Timestamp;
 use pd_domain::access::actor::Agent;
 use pd_domain::id::{IncidentNumber, LongId};
 use pd_domain::incident::{Hold, HoldReason, Incident, LogEntryKind, ResolveReason, Status};
+use pd_domain::state::State;
 use pd_domain::user::Urgency;
 use pd_pipeline::keyring::links::LinkGrant;
 use pd_wire::rest::incident as wire;
@@ -120,7 +121,7 @@ impl View<'_> {
             alert_counts: alert_counts(incident),
             escalation_policy: self.policy_link(*policy, "escalation_policies"),
             teams: self.teams_of(*policy),
-            pending_actions: pending_actions(incident),
+            pending_actions: pending_actions(self.state, incident),
             priority: priority.and_then(|id| self.priority(id)),
             resolve_reason: self.resolve_reason(incident),
             is_mergeable: incident.is_open(),
@@ -245,12 +246,12 @@ fn alert_counts(incident: &Incident) -> wire::AlertCounts {
 }
 
 /// Returns the incident's scheduled actions, soonest first.
-fn pending_actions(incident: &Incident) -> Vec<wire::PendingAction> {
+fn pending_actions(state: &State, incident: &Incident) -> Vec<wire::PendingAction> {
     let change = incident.urgency_change;
     let mut pending = [
         ("unacknowledge", incident.unacknowledge_at, None),
         ("escalate", incident.escalation.next_at, None),
-        ("resolve", incident.auto_resolve_at, None),
+        ("resolve", incident.auto_resolve_at.filter(|_| state.may_auto_resolve(incident)), None),
         ("urgency_change", change.map(|change| change.at), change.map(|change| change.to)),
         ("release", incident.hold.as_ref().and_then(|hold| hold.until), None),
     ]

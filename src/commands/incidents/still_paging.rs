@@ -34,6 +34,7 @@ pub(super) async fn after_snooze(session: &mut Session, client: &Client, snoozed
     if !session.out.is_prose() || client.target().is_pagerduty() {
         return;
     }
+    warn_of_auto_resolve(session, snoozed);
     let with_alerts = snoozed.iter().filter(|incident| incident.alert_counts.triggered > 0);
     let by_service = BTreeMap::from_iter(with_alerts.map(|incident| (&incident.service.id, incident)));
     for (id, incident) in by_service.into_iter().take(SERVICES_CHECKED) {
@@ -46,6 +47,21 @@ pub(super) async fn after_snooze(session: &mut Session, client: &Client, snoozed
                 escape(&shell_quote(incident.service.name()))
             ));
         }
+    }
+}
+
+/// Warns if the page at the end of a snooze will never come.
+fn warn_of_auto_resolve(session: &mut Session, snoozed: &[Typed<Incident>]) {
+    let resolving = snoozed.iter().filter_map(|incident| {
+        let resolves_at = pending_action_at(incident, "resolve")?;
+        (resolves_at <= pages_again_at(incident)?).then_some((incident, resolves_at))
+    });
+    for (incident, at) in resolving.take(INCIDENTS_NAMED) {
+        session.out.warn(&format!(
+            "{} auto-resolves at {}, before the snooze ends",
+            view::number(incident),
+            time_args::zoned_time(&at.to_string())
+        ));
     }
 }
 
@@ -94,7 +110,11 @@ pub(super) fn after_ending_holds(
 
 /// Returns when the incident's acknowledgment or snooze expires.
 fn pages_again_at(incident: &Incident) -> Option<Timestamp> {
-    let action = incident.pending_actions.iter().find(|action| action.kind == "unacknowledge")?;
+    pending_action_at(incident, "unacknowledge")
+}
+
+fn pending_action_at(incident: &Incident, kind: &str) -> Option<Timestamp> {
+    let action = incident.pending_actions.iter().find(|action| action.kind == kind)?;
     Timestamp::parse(&action.at)
 }
 

@@ -21,6 +21,9 @@ pub const TIMERS_MAX: usize = 256;
 /// If a timer is overdue by more than this, the server must have been down or the clock must have jumped.
 const LATE_AFTER: Duration = Duration::from_secs(60);
 
+/// How often to check whether an incident that may not auto-resolve has returned to its service's team.
+const AUTO_RESOLVE_RECHECK: Duration = Duration::from_hours(1);
+
 pub(super) fn decide(draft: &mut Draft) {
     if draft.state.outages.is_local() && mutants::is(Mutant::OutageTimersStopped) {
         return;
@@ -62,6 +65,10 @@ fn fire(draft: &mut Draft, number: IncidentNumber, timer: Timer) {
 /// Without this rule, the incident could be resolved before anyone had been notified.
 fn auto_resolve(draft: &mut Draft, number: IncidentNumber) {
     let Some(incident) = draft.open_incident(number) else { return };
+    if !draft.state.may_auto_resolve(incident) {
+        let until = draft.now.plus(AUTO_RESOLVE_RECHECK);
+        return draft.emit(Fact::AutoResolvePostponed { number, until, at: draft.now });
+    }
     let service = draft.state.services.get(&incident.service);
     // If the service has no timeout, either the timer was set when the incident was suppressed, or the setting has
     // since been removed.
@@ -70,11 +77,7 @@ fn auto_resolve(draft: &mut Draft, number: IncidentNumber) {
     // and resolving the incident would cancel its pages.
     let is_late = incident.hold.is_none()
         && incident.auto_resolve_at.is_some_and(|at| draft.now.since(at) > LATE_AFTER);
-    // Another team's timeout must not end a protected team's escalation.
-    let is_protected = incident.hold.is_none()
-        && escalation::is_triggered(incident)
-        && draft.state.has_foreign_service(incident);
-    let starts_over = is_late || is_protected || incident.has_reached_nobody();
+    let starts_over = is_late || incident.has_reached_nobody();
     let counted_from = if starts_over { Some(draft.now) } else { incident.last_retried_at() };
     let until = counted_from.map(|from| from.plus(timeout)).filter(|until| *until > draft.now);
     if let Some(until) = until.filter(|_| draft.state.has_format_8()) {

@@ -117,6 +117,11 @@ impl State {
         })
     }
 
+    /// Another team's timeout must not end a protected team's escalation, nor cancel the page at the end of a snooze.
+    pub fn may_auto_resolve(&self, incident: &Incident) -> bool {
+        incident.hold.is_some() || !self.has_foreign_service(incident)
+    }
+
     /// Whether the service's new alerts may go to this incident. Once it has been handed to others, they could snooze
     /// it, and with it every alert of a protected team that joins it.
     pub(crate) fn may_receive_alerts(&self, number: IncidentNumber, service: &Service) -> bool {

@@ -121,6 +121,16 @@ fn merged_warning_pages_when_it_becomes_critical() {
 }
 
 #[test]
+fn snooze_warns_of_auto_resolve_unless_a_protected_team_took_the_incident() {
+    let office = protected_office();
+    office.run("pd service set network --resolve-after 1h");
+    office.trigger("network", "packet loss");
+    assert_contains_all(&office.run("as mia pd snooze 1 --for 2h"), &["#1 auto-resolves at"]);
+    let output = office.run("as mia pd assign 1 --policy payments; as pat pd snooze 1 --for 2h");
+    assert!(!output.contains("auto-resolves"), "{output}");
+}
+
+#[test]
 fn page_to_a_member_belongs_to_their_protected_team() {
     let office = protected_office();
     office.run("pd policy level add platform schedule/payments; pd policy create direct pat --team payments; pd service set checkout --policy direct");

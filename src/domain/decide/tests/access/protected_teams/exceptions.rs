@@ -125,7 +125,7 @@ fn new_alerts_neither_join_nor_reopen_an_incident_that_was_handed_to_another_tea
 }
 
 #[test]
-fn another_teams_auto_resolve_timeout_does_not_end_the_escalation() {
+fn another_teams_auto_resolve_timeout_does_not_end_the_incident() {
     let mut world = world(Observer);
     let infra = service_id(&world, "infra");
     let change = ServiceChange {
@@ -137,6 +137,9 @@ fn another_teams_auto_resolve_timeout_does_not_end_the_escalation() {
     world.accepts(OUTSIDER, Operation::CreateIncident(Box::new(page)));
     world.wait_until(hours(0, 1).end);
     assert_eq!(assignees(&world), ["cid"]);
+    world.accepts(Some("cid"), acknowledge());
+    world.wait_until(hours(0, 5).end);
+    assert!(world.state.incidents[&FIRST].is_open());
 }
 
 #[test]
