@@ -1,5 +1,7 @@
 //! Limits a configuration file to one team's objects.
 
+use std::collections::BTreeSet;
+
 use pd_base::kind::Kind;
 use pd_base::text::some_of;
 use pd_domain::id::{MaintenanceWindowId, ObjectId};
@@ -111,20 +113,29 @@ fn account_sections(file: &Configuration) -> Vec<String> {
 pub fn changes_outside_team(before: ConfigContext<'_>, after: &State) -> Vec<String> {
     let Some(team) = before.team else { return Vec::new() };
     let mut errors = Vec::new();
-    for (kind, id) in after.changed_objects(before.state) {
+    // Ownership is stored in the team, so a policy or schedule can leave it without changing.
+    let policies = team.policies.iter().map(|id| (Kind::Policy, id.object_id()));
+    let schedules = team.schedules.iter().map(|id| (Kind::Schedule, id.object_id()));
+    let candidates: BTreeSet<_> =
+        after.changed_objects(before.state).chain(policies).chain(schedules).collect();
+    for (kind, id) in candidates {
         // Creating a window can evict a past one.
         let Some(object) = after.object(kind, id) else { continue };
-        let is_outside = |state: &&State| {
+        let is_outside = |state: &State| {
             state.object(kind, id).is_some() && !ConfigContext { state, ..before }.includes(kind, id)
         };
-        if let Some(state) = [before.state, after].into_iter().find(is_outside) {
-            errors.push(format!(
-                "{}: a file for team `{}` can change only what that team owns, but this affects {}",
-                path_of(kind, object.name()),
-                team.name,
-                describe_owners(state, kind, id)
-            ));
-        }
+        let effect = if is_outside(before.state) {
+            format!("this affects {}", describe_owners(before.state, kind, id))
+        } else if is_outside(after) {
+            format!("this would belong to {}", describe_owners(after, kind, id))
+        } else {
+            continue;
+        };
+        errors.push(format!(
+            "{}: a file for team `{}` can change only what that team owns, but {effect}",
+            path_of(kind, object.name()),
+            team.name
+        ));
     }
     errors
 }

@@ -31,6 +31,10 @@ impl RoleScope {
             ["pages" | "page" | "undo"] | [.., "message_preview"] => Self::Anywhere,
             ["teams"] | [.., "change_tags" | "preview"] => Self::Account,
             ["event_rules"] | ["calendars", ..] | [.., "absences"] => Self::AccountAndTeam,
+            // What leaves a team goes to the account.
+            ["teams", _, "escalation_policies" | "schedules", _] if route.method == "DELETE" => {
+                Self::AccountAndTeam
+            }
             [collection, ..] if TEAM_COLLECTIONS.contains(&collection) => Self::Team,
             _ => Self::Account,
         }

@@ -1,7 +1,7 @@
 //! Describes how a configuration change affects teams, for dry runs and plans: who gains and loses permissions, and
 //! whose alerts a global rule or window can silence.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use pd_base::kind::Kind;
 use pd_base::text::some_of;
@@ -31,11 +31,28 @@ pub(crate) fn describe(before: &State, after: &State, now: Timestamp) -> Vec<Str
     let new_rules = after.global_rules().iter().filter(|rule| !before.global_rules().contains(rule));
     let mut all =
         objects.chain(new_rules.map(|rule| rule_scope(after, rule))).filter(|lines| !lines.is_empty());
-    let mut lines: Vec<String> = all.by_ref().take(OBJECTS_MAX).flatten().collect();
+    let mut lines = Vec::from_iter(lost_protection(before, after));
+    lines.extend(all.by_ref().take(OBJECTS_MAX).flatten());
     if all.next().is_some() {
         lines.push("more changes affect teams than can be listed; preview fewer at a time".to_owned());
     }
     lines
+}
+
+/// Names the services that leave a protected team, directly or with their policy, and that no other team protects.
+fn lost_protection(before: &State, after: &State) -> Option<String> {
+    let mut candidates = BTreeSet::new();
+    for (kind, id) in after.changed_objects(before) {
+        if kind == Kind::Service {
+            candidates.insert(ServiceId::from(id));
+        } else if let Some(team) = before.teams.get(&TeamId::from(id)) {
+            let services = team.policies.iter().flat_map(|policy| before.services.referrers(*policy));
+            candidates.extend(services.map(|service| service.id));
+        }
+    }
+    candidates.retain(|id| before.is_protected_service(*id) && !after.is_protected_service(*id));
+    let names = some_of(candidates.iter().filter_map(|id| Some(&after.services.get(id)?.name)), NAMES_MAX);
+    (!names.is_empty()).then(|| format!("protection ends for {names}; any manager can then stop the pages"))
 }
 
 fn protection(before: &State, after: &State, id: TeamId, now: Timestamp) -> Vec<String> {

@@ -131,6 +131,17 @@ fn snooze_warns_of_auto_resolve_unless_a_protected_team_took_the_incident() {
 }
 
 #[test]
+fn plan_warns_when_a_service_loses_its_protection() {
+    let office = protected_office();
+    for command in ["policy set payments --team platform", "service set checkout --policy default"] {
+        assert_contains_all(
+            &office.run(&format!("pd {command} --dry-run")),
+            &["protection ends for checkout"],
+        );
+    }
+}
+
+#[test]
 fn page_to_a_member_belongs_to_their_protected_team() {
     let office = protected_office();
     office.run("pd policy level add platform schedule/payments; pd policy create direct pat --team payments; pd service set checkout --policy direct");
@@ -221,7 +232,14 @@ fn team_manager_applies_and_prunes_only_the_teams_own_file() {
     let before = office.run("pd export");
     for (text, error) in [
         (r#"services = [{ name = "network", escalation_policy = "cards" }]"#, "belongs to team `platform`"),
-        (r#"services = [{ name = "checkout", escalation_policy = "default" }]"#, "affects the account"),
+        (
+            r#"services = [{ name = "checkout", escalation_policy = "default" }]"#,
+            "would belong to the account",
+        ),
+        (
+            r#"escalation_policies = [{ name = "cards", teams = [], levels = [{ delay = "5m", targets = [{ schedule = "payments" }] }] }]"#,
+            "would belong to the account",
+        ),
         (r#"teams = [{ name = "platform", members = [] }]"#, "affects team `platform`"),
         ("event_rules = []", "belongs to the account"),
     ] {

@@ -172,7 +172,7 @@ impl Denial {
         let team = self.team.and_then(|id| state.teams.get(&id));
         let reason = match team {
             _ if self.needed == Access::Administer => "this needs the admin role".to_owned(),
-            None => format!("it belongs to no team, so this needs the {role} role in the account"),
+            None => format!("outside a team, this needs the {role} role in the account"),
             Some(team) if !team.is_protected() => {
                 format!("team `{}` is not protected, so this needs the {role} role in the account", team.name)
             }

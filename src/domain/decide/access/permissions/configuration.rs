@@ -121,7 +121,11 @@ impl Comparison<'_> {
             let teams = self.new.affected_teams(kind, id);
             let can_name_team =
                 teams.is_empty() && matches!(kind, Kind::Schedule | Kind::Policy | Kind::TeamChannel);
-            let hint = if can_name_team { " without `--team`" } else { "" };
+            let hint = match (can_name_team, existed) {
+                (true, true) => " out of its team",
+                (true, false) => " without `--team`",
+                (false, _) => "",
+            };
             self.require(Configure, &teams, &format!("{action}{hint}"))?;
         }
         Ok(())
@@ -147,11 +151,11 @@ impl Comparison<'_> {
             self.check_existing("change the members of", Kind::Team, id.object_id())?;
         }
         for policy in added_or_removed(old.map(|team| &*team.policies), new.map(|team| &*team.policies)) {
-            self.check_existing("move", Kind::Policy, policy.object_id())?;
+            self.check_owners(Kind::Policy, policy.object_id())?;
             self.check_targets(policy)?;
         }
         for schedule in added_or_removed(old.map(|team| &*team.schedules), new.map(|team| &*team.schedules)) {
-            self.check_existing("move", Kind::Schedule, schedule.object_id())?;
+            self.check_owners(Kind::Schedule, schedule.object_id())?;
         }
         Ok(())
     }

@@ -214,6 +214,7 @@ fn team_manager_cannot_take_over_other_objects_or_end_the_protection() {
     for operation in [
         update_team(team, TeamChange { schedule: Some((other, true)), ..TeamChange::default() }),
         update_team(team, TeamChange { policy: Some((policy, true)), ..TeamChange::default() }),
+        update_team(team, TeamChange { policy: Some((world.policy, false)), ..TeamChange::default() }),
         Operation::UpdatePolicy { id: world.policy, change: Box::new(page_other) },
         Operation::UpdateSchedule {
             id: world.schedule_id("shared"),
