@@ -1,5 +1,6 @@
 //! `POST /pages`: pages a user, team, service or escalation policy until someone acknowledges.
 
+use pd_base::time::Timestamp;
 use pd_domain::command::{CommandOutput, NewIncident, Operation};
 use pd_domain::id::{ObjectId, PolicyId, ServiceId, TeamId, UserId};
 use pd_domain::service::OWN_SERVICE;
@@ -31,12 +32,13 @@ pub(super) async fn send(mut cx: RequestContext, One(page): One<PageCreate>) -> 
 
 fn new_incident(cx: &RequestContext, page: PageCreate) -> Result<NewIncident, Error> {
     let state = &*cx.state;
+    let now = cx.deps().clock.now();
     let target: ObjectId = id_of("page.target", &page.target)?;
     let mut assignees = Vec::new();
     let mut policy = None;
     let default_service = if state.users.contains_key(&UserId::from(target)) {
         assignees.push(UserId::from(target));
-        first_service(state, policies_of(state, target.into()))
+        first_service(state, policies_of(state, target.into(), now))
     } else if let Some(service) = state.services.get(&ServiceId::from(target)) {
         policy = Some(service.escalation_policy);
         Some(service.id)
@@ -55,7 +57,7 @@ fn new_incident(cx: &RequestContext, page: PageCreate) -> Result<NewIncident, Er
                     .find(|id| state.services.get(id).is_some_and(|service| !service.disabled))
             };
             default_service
-                .or_else(|| first_service(state, policies_of(state, requester?)))
+                .or_else(|| first_service(state, policies_of(state, requester?, now)))
                 .or_else(oldest)
                 .ok_or_else(|| {
                     Error::invalid("every service is disabled; enable one to open the incident on")
@@ -97,9 +99,10 @@ pub fn policy_of(state: &State, target: ObjectId) -> Result<PolicyId, Error> {
 
 /// Returns the policies that page a user, followed by the policies of the user's teams. Those of the user's
 /// protected teams come first, because any other team could add the user to a policy and so gain control of their pages.
-fn policies_of(state: &State, user: UserId) -> Vec<PolicyId> {
-    let by_schedule =
-        state.schedules.referrers(user).flat_map(|schedule| state.policies.referrers(schedule.id));
+fn policies_of(state: &State, user: UserId, now: Timestamp) -> Vec<PolicyId> {
+    // A schedule also refers to the users of its past shifts.
+    let schedules = state.schedules.referrers(user).filter(|schedule| schedule.includes_user(user, now));
+    let by_schedule = schedules.flat_map(|schedule| state.policies.referrers(schedule.id));
     let by_team = state.teams.referrers(user).flat_map(|team| team.policies.iter().copied());
     let mut policies: Vec<PolicyId> = by_schedule
         .chain(state.permanent_levels(user).map(|(policy, _)| policy))

@@ -142,6 +142,14 @@ fn plan_warns_when_a_service_loses_its_protection() {
 }
 
 #[test]
+fn past_override_does_not_decide_which_team_owns_a_page() {
+    let office = office();
+    office.run("pd user create obi@example.org; pd override create platform --user obi --for 1h");
+    office.wait(std::time::Duration::from_hours(2));
+    assert_contains_all(&office.run("as pat pd page obi help --no-wait"), &["on service checkout"]);
+}
+
+#[test]
 fn page_to_a_member_belongs_to_their_protected_team() {
     let office = protected_office();
     office.run("pd policy level add platform schedule/payments; pd policy create direct pat --team payments; pd service set checkout --policy direct");
