@@ -150,6 +150,13 @@ fn past_override_does_not_decide_which_team_owns_a_page() {
 }
 
 #[test]
+fn sender_can_add_details_to_a_page() {
+    let office = protected_office();
+    office.run("as mia pd page pat help --no-wait; as mia pd note 1 only in Berlin");
+    assert_contains_all(&office.run("as pat pd show 1"), &["only in Berlin"]);
+}
+
+#[test]
 fn page_to_a_member_belongs_to_their_protected_team() {
     let office = protected_office();
     office.run("pd policy level add platform schedule/payments; pd policy create direct pat --team payments; pd service set checkout --policy direct");

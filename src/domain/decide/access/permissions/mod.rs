@@ -44,6 +44,7 @@ pub(crate) fn check_action(draft: &Draft, actor: Actor, operation: &Operation) -
             .filter(|change| !withdraws_own_page(state, principal, change))
             .try_for_each(|change| respond(&change.number)),
         Operation::Snooze { incidents, .. } => incidents.iter().try_for_each(respond),
+        Operation::AddNote { incident, .. } if is_own_page(state, principal, *incident) => Ok(()),
         Operation::AddNote { incident, .. } | Operation::RateIncident { incident, .. } => respond(incident),
         Operation::Merge { into, sources } => {
             sources.iter().chain([into]).try_for_each(act)?;
@@ -86,8 +87,12 @@ fn check_incident(state: &State, principal: Principal, number: IncidentNumber) -
 
 /// The sender of a page may resolve it. Acknowledging it would leave it open without paging anyone.
 fn withdraws_own_page(state: &State, principal: Principal, change: &IncidentChange) -> bool {
-    let sent = state.incidents.get(&change.number).zip(principal.user);
-    only_resolves(change) && sent.is_some_and(|(incident, user)| incident.is_unanswered_page_from(user))
+    only_resolves(change) && is_own_page(state, principal, change.number)
+}
+
+fn is_own_page(state: &State, principal: Principal, number: IncidentNumber) -> bool {
+    let sent = state.incidents.get(&number).zip(principal.user);
+    sent.is_some_and(|(incident, user)| incident.is_unanswered_page_from(user))
 }
 
 /// Being paged for an incident is not enough to move its alerts out of their team's protection.
