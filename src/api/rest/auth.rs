@@ -158,7 +158,9 @@ pub(crate) fn access_denied(state: &State, token: &Token, needed: Access, now: T
     let mut error = if user.is_some_and(|user| user.role.access() == access) {
         let role = access.role_name();
         let article = if role.starts_with(['a', 'o']) { "an" } else { "a" };
-        format!("this needs the {} role; you are {article} {role}", needed.role_name())
+        let has_team_role = Principal::of_token(state, token).highest_access(state) >= needed;
+        let scope = if has_team_role { " in the account, not only in a team" } else { "" };
+        format!("this needs the {} role{scope}; you are {article} {role}", needed.role_name())
     } else if token.session.is_some() {
         format!("this session can only {}", access.phrase())
     } else if access == Access::Configure {

@@ -93,6 +93,7 @@ fn protected_team_is_paged_whatever_another_teams_manager_does() {
     }
     assert_eq!(status(&office, 1), "triggered");
     office.run("as pat pd ack 1; as pat pd policy set payments --repeat 2");
+    assert_contains_all(&office.run("! as pat pd away tomorrow --user mia"), &["not only in a team"]);
     assert_contains_all(
         &office.run("! as pat pd policy set platform --repeat 2"),
         &["team `platform`", "ask mia"],
@@ -182,6 +183,8 @@ fn unprotected_team_hears_about_outside_changes_and_reads_its_audit_log() {
             "mia changed escalation policy payments",
             "pd audit --team payments",
         ),
+        ("service disable checkout", "mia changed service checkout", "disabled (now true)"),
+        ("service enable checkout", "mia changed service checkout", "disabled (now false)"),
         ("service delete checkout --confirm checkout", "mia deleted service checkout", "not a member"),
     ] {
         office.run(&format!("as mia pd {command}"));

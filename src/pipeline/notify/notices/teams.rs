@@ -7,7 +7,7 @@ use pd_domain::id::MaintenanceWindowId;
 use pd_domain::notification::notice::OutsideChange;
 use pd_domain::service::Service;
 use pd_domain::span::Span;
-use pd_domain::system::audit::{AuditAction, Change};
+use pd_domain::system::audit::{AuditAction, Change, Field};
 use pd_domain::user::User;
 use pd_domain::user::team::Team;
 
@@ -72,7 +72,17 @@ impl Writer<'_> {
         if change.action != AuditAction::Update || change.is_about(Kind::EventRule) {
             return Vec::new();
         }
-        let fields = change.fields.iter().map(|field| field.name.replace('_', " "));
+        let fields = change.fields.iter().map(describe_field);
         vec![format!("Changed: {}.", some_of(fields, NAMES_MAX))]
+    }
+}
+
+/// Names a changed field. A flag also gets its new value, or enabling a service would read like disabling it.
+fn describe_field(field: &Field) -> String {
+    let name = field.name.replace('_', " ");
+    match (field.before.as_deref(), field.after.as_deref()) {
+        (_, Some("true")) => format!("{name} (now true)"),
+        (Some("true"), _) => format!("{name} (now false)"),
+        _ => name,
     }
 }
