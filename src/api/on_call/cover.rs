@@ -56,7 +56,7 @@ async fn create(mut cx: RequestContext, One(new): One<CoverCreate>) -> ApiResult
             let span = Span { start: time(&start)?, end: time(&end)? };
             check_cost(cx.state.render_cost(schedule.id, span)).map(|()| vec![span])?
         }
-        None => remaining_shift(&cx, &schedule, user, None)?,
+        None => whole_shift(&cx, &schedule, user)?,
     };
     let asked = ids_of("cover_request.ask", new.ask.iter())?;
     let operation = Operation::AskForCover(Box::new(Offer {
@@ -89,6 +89,19 @@ async fn withdraw(mut cx: RequestContext, id: String) -> ApiResult<One<Cover>> {
     let number = require_own(&cx, request.offer.schedule, request.offer.user).map(|()| request.number)?;
     cx.submit(Operation::WithdrawCover { number }, Some(&id)).await?;
     Ok(One(show(&cx, find(&cx, &id)?)?))
+}
+
+fn whole_shift(cx: &RequestContext, schedule: &Schedule, user: UserId) -> Result<Vec<Span>, Error> {
+    let shifts = remaining_shift(cx, schedule, user, None)?;
+    let on_call = cx.state.resolve_schedule(schedule).on_call(cx.deps().clock.now());
+    // This is the case for the only user in a rotation.
+    if shifts.is_empty() && on_call.is_some_and(|on_call| on_call.user == user) {
+        return Err(Error::invalid(format!(
+            "the shift in {} never ends; give the dates to cover",
+            schedule.name
+        )));
+    }
+    Ok(shifts)
 }
 
 fn require_own(cx: &RequestContext, schedule: ScheduleId, owner: UserId) -> Result<(), Error> {

@@ -84,6 +84,14 @@ fn plan_shows_a_value_for_grouping_by_time() {
 }
 
 #[test]
+fn cover_request_for_an_endless_shift_asks_for_dates() {
+    let office = office();
+    office.run("pd schedule create solo --weekly bob");
+    let output = office.run_with_exit_code(1, "pd cover ask --user bob --schedule solo");
+    assert_contains_all(&output, &["never ends; give the dates to cover"]);
+}
+
+#[test]
 fn unknown_priority_does_not_match_the_start_of_an_id() {
     let office = office();
     let names = office.run("pd api GET /priorities --jq '.priorities[].name'");
