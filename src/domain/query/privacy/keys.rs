@@ -9,7 +9,7 @@ use pd_base::kind::Kind;
 use super::placeholder;
 use crate::access::Access;
 use crate::event::routing_key::RoutingKey;
-use crate::id::ObjectId;
+use crate::id::{HeartbeatId, IntegrationId, ObjectId, ServiceId};
 use crate::query::access::authorization::{Principal, authorize};
 use crate::state::State;
 
@@ -29,7 +29,22 @@ const DIRECT_LOOKUPS_MAX: usize = 100;
 
 /// The byte ranges of the secrets found in a text, in order. Each range is paired with the object that owns the
 /// secret.
-type Matches = Vec<(Range<usize>, ObjectId)>;
+type Matches = Vec<(Range<usize>, Owner)>;
+
+#[derive(Clone, Copy)]
+enum Owner {
+    Integration(ServiceId, IntegrationId),
+    Heartbeat(HeartbeatId),
+}
+
+impl Owner {
+    fn id(self) -> ObjectId {
+        match self {
+            Self::Integration(_, id) => id.object_id(),
+            Self::Heartbeat(id) => id.object_id(),
+        }
+    }
+}
 
 /// Hides all of the account's keys and integration email addresses in `text`, in every form that pd accepts. The
 /// whole text is searched, because monitoring tools also include keys and addresses in event details. Returns
@@ -42,14 +57,15 @@ pub fn hide_keys(state: &State, text: &[u8]) -> Option<Vec<u8>> {
 /// resolve its alerts or ping its heartbeat.
 pub fn hide_keys_from(state: &State, principal: Principal, text: &[u8]) -> Option<Vec<u8>> {
     hide_keys_except(state, text, &|owner| {
-        let by_integration =
-            state.integration(owner.into()).map(|(service, _)| state.service_teams(service.id));
-        let teams = by_integration.unwrap_or_else(|| state.owners(Kind::Heartbeat, owner));
+        let teams = match owner {
+            Owner::Integration(service, _) => state.service_teams(service),
+            Owner::Heartbeat(id) => state.owners(Kind::Heartbeat, id.object_id()),
+        };
         authorize(state, principal, Access::Configure, &teams).is_ok()
     })
 }
 
-fn hide_keys_except(state: &State, text: &[u8], is_shown: &dyn Fn(ObjectId) -> bool) -> Option<Vec<u8>> {
+fn hide_keys_except(state: &State, text: &[u8], is_shown: &dyn Fn(Owner) -> bool) -> Option<Vec<u8>> {
     let hide = |text: &[u8], mut found: Matches| {
         found.retain(|(_, owner)| !is_shown(*owner));
         with_placeholders(text, found)
@@ -72,11 +88,11 @@ fn with_placeholders(text: &[u8], found: Matches) -> Option<Vec<u8>> {
     if found.is_empty() {
         return None;
     }
-    let mut shown = Vec::new();
+    let mut shown = Vec::with_capacity(text.len());
     let mut copied = 0;
-    for (range, id) in found {
+    for (range, owner) in found {
         shown.extend_from_slice(&text[copied..range.start]);
-        shown.extend_from_slice(placeholder(id).as_bytes());
+        shown.extend_from_slice(placeholder(owner.id()).as_bytes());
         copied = range.end;
     }
     shown.extend_from_slice(&text[copied..]);
@@ -99,8 +115,8 @@ fn find_keys(state: &State, text: &[u8]) -> Matches {
         let may_be_key = looked_up <= DIRECT_LOOKUPS_MAX
             || filter.get_or_insert_with(|| KeyFilter::of(state)).may_contain(window);
         match may_be_key.then(|| leading_key(state, &text[at..])).flatten() {
-            Some((length, id)) => {
-                found.push((at..at + length, id));
+            Some((length, owner)) => {
+                found.push((at..at + length, owner));
                 at += length;
             }
             // Advance by one byte rather than one word, because a key may directly follow an escape such as `\n` or
@@ -113,7 +129,7 @@ fn find_keys(state: &State, text: &[u8]) -> Matches {
 
 /// Returns the length and owner of the key that `text` starts with. Hyphens are ignored, because Opsgenie's keys
 /// contain them.
-fn leading_key(state: &State, text: &[u8]) -> Option<(usize, ObjectId)> {
+fn leading_key(state: &State, text: &[u8]) -> Option<(usize, Owner)> {
     let mut key = String::with_capacity(KEY_LEN);
     for (length, byte) in (1..=MATCH_LEN_MAX).zip(text) {
         match byte {
@@ -123,9 +139,12 @@ fn leading_key(state: &State, text: &[u8]) -> Option<(usize, ObjectId)> {
         }
         if [SHORT_KEY_LEN, KEY_LEN].contains(&key.len()) {
             let owner_of = |key: &str| key_owner(state, key_from_grafana_oncall(key).parse().ok()?);
-            let owner = owner_of(&key).or_else(|| owner_of(&key.to_ascii_lowercase()));
+            let mut owner = owner_of(&key);
+            if owner.is_none() && key.bytes().any(|byte| byte.is_ascii_uppercase()) {
+                owner = owner_of(&key.to_ascii_lowercase());
+            }
             if owner.is_some() || key.len() == KEY_LEN {
-                return owner.map(|id| (length, id));
+                return owner.map(|owner| (length, owner));
             }
         }
     }
@@ -134,6 +153,10 @@ fn leading_key(state: &State, text: &[u8]) -> Option<(usize, ObjectId)> {
 
 /// Finds truncated keys. A long title is truncated with an ellipsis, which can leave most of a key visible.
 fn find_truncated_keys(state: &State, text: &[u8]) -> Matches {
+    // This rules out an ellipsis much faster than decoding and searching the text.
+    if text.is_ascii() {
+        return Matches::new();
+    }
     let Ok(text) = std::str::from_utf8(text) else { return Matches::new() };
     let truncated_key = |(end, _): (usize, &str)| {
         let word = text.as_bytes()[..end]
@@ -159,9 +182,9 @@ fn key_starting_with(state: &State, start: &str) -> Option<RoutingKey> {
     routing_key.into_iter().chain(heartbeat_key).find(|key| key.as_str().starts_with(start))
 }
 
-fn key_owner(state: &State, key: RoutingKey) -> Option<ObjectId> {
-    let integration = state.routing_keys.get(&key).map(|(_, integration)| integration.object_id());
-    integration.or_else(|| state.heartbeat_keys.get(&key).map(|id| id.object_id()))
+fn key_owner(state: &State, key: RoutingKey) -> Option<Owner> {
+    let integration = state.routing_keys.get(&key).map(|(service, id)| Owner::Integration(*service, *id));
+    integration.or_else(|| state.heartbeat_keys.get(&key).copied().map(Owner::Heartbeat))
 }
 
 fn find_addresses(state: &State, text: &[u8]) -> Matches {
@@ -184,8 +207,8 @@ fn find_addresses(state: &State, text: &[u8]) -> Matches {
             .rposition(|byte| b" \"<>,".contains(byte))
             .map_or(from, |gap| from + gap + 1);
         let address = (from..at).filter(|start| begins_word(&text[..*start])).find_map(|start| {
-            let (length, id) = address_owner(state, &text[start..at], &text[domain_at..])?;
-            Some((start..domain_at + length, id))
+            let (length, owner) = address_owner(state, &text[start..at], &text[domain_at..])?;
+            Some((start..domain_at + length, owner))
         });
         searched = address.as_ref().map_or(domain_at, |(range, _)| range.end);
         found.extend(address);
@@ -204,7 +227,7 @@ fn begins_word(before: &[u8]) -> bool {
 /// Returns the length of the domain that `rest` starts with, and the integration that receives email for `name` at
 /// that domain. The name is matched like the recipient of an incoming email: it is case-insensitive and may have a
 /// `+tag`.
-fn address_owner(state: &State, name: &[u8], rest: &[u8]) -> Option<(usize, ObjectId)> {
+fn address_owner(state: &State, name: &[u8], rest: &[u8]) -> Option<(usize, Owner)> {
     let lower = |text: &[u8]| std::str::from_utf8(text).ok().map(str::to_lowercase);
     let name = lower(name)?.replace("%2b", "+");
     let untagged = name.split_once('+').map(|(untagged, _)| untagged);
@@ -263,10 +286,9 @@ mod tests {
         let beat = RoutingKey::from_random([0x5c; 16]);
         let id = |text: &str| text.parse::<ObjectId>().unwrap();
         let mut state = State::default();
-        let owner =
-            (crate::id::ServiceId::from(id("PSERV01")), crate::id::IntegrationId::from(id("PINT001")));
+        let owner = (ServiceId::from(id("PSERV01")), IntegrationId::from(id("PINT001")));
         state.routing_keys.insert(key, owner);
-        state.heartbeat_keys.insert(beat, crate::id::HeartbeatId::from(id("PBEAT01")));
+        state.heartbeat_keys.insert(beat, HeartbeatId::from(id("PBEAT01")));
         let without =
             |text: &str| hide_keys(&state, text.as_bytes()).map(|text| String::from_utf8(text).unwrap());
         for (text, shown) in [
