@@ -251,7 +251,7 @@ fn pending_actions(state: &State, incident: &Incident) -> Vec<wire::PendingActio
     let mut pending = [
         ("unacknowledge", incident.unacknowledge_at, None),
         ("escalate", incident.escalation.next_at, None),
-        ("resolve", incident.auto_resolve_at.filter(|_| state.may_auto_resolve(incident)), None),
+        ("resolve", state.auto_resolve_time(incident), None),
         ("urgency_change", change.map(|change| change.at), change.map(|change| change.to)),
         ("release", incident.hold.as_ref().and_then(|hold| hold.until), None),
     ]

@@ -21,7 +21,7 @@ pub const TIMERS_MAX: usize = 256;
 /// If a timer is overdue by more than this, the server must have been down or the clock must have jumped.
 const LATE_AFTER: Duration = Duration::from_secs(60);
 
-/// How often to check whether an incident that may not auto-resolve has returned to its service's team.
+/// How often a short auto-resolve timeout is checked again. A hold may end early, or the incident may be reassigned.
 const AUTO_RESOLVE_RECHECK: Duration = Duration::from_hours(1);
 
 pub(super) fn decide(draft: &mut Draft) {
@@ -59,28 +59,20 @@ fn fire(draft: &mut Draft, number: IncidentNumber, timer: Timer) {
     }
 }
 
-/// Resolves an incident whose auto-resolve timeout has passed.
-///
-/// If the escalation reached no one and had to be retried, the timeout counts from the retry that reached someone.
-/// Without this rule, the incident could be resolved before anyone had been notified.
+/// Resolves an incident whose auto-resolve timeout has passed, or postpones the timer.
 fn auto_resolve(draft: &mut Draft, number: IncidentNumber) {
     let Some(incident) = draft.open_incident(number) else { return };
-    if !draft.state.may_auto_resolve(incident) {
-        let until = draft.now.plus(AUTO_RESOLVE_RECHECK);
-        return draft.emit(Fact::AutoResolvePostponed { number, until, at: draft.now });
-    }
-    let service = draft.state.services.get(&incident.service);
-    // If the service has no timeout, either the timer was set when the incident was suppressed, or the setting has
-    // since been removed.
-    let timeout = service.and_then(|service| service.auto_resolve_timeout).unwrap_or(hold::SUPPRESSED_FOR);
+    let timeout = draft.state.auto_resolve_timeout(incident);
+    let recheck_at = draft.now.plus(timeout.max(AUTO_RESOLVE_RECHECK));
+    let mut until = draft.state.auto_resolve_time(incident).map_or(recheck_at, |at| at.min(recheck_at));
     // A late timer restarts the timeout. After downtime or a clock jump, the escalation has not had time to run,
     // and resolving the incident would cancel its pages.
     let is_late = incident.hold.is_none()
         && incident.auto_resolve_at.is_some_and(|at| draft.now.since(at) > LATE_AFTER);
-    let starts_over = is_late || incident.has_reached_nobody();
-    let counted_from = if starts_over { Some(draft.now) } else { incident.last_retried_at() };
-    let until = counted_from.map(|from| from.plus(timeout)).filter(|until| *until > draft.now);
-    if let Some(until) = until.filter(|_| draft.state.has_format_8()) {
+    if is_late || incident.has_reached_nobody() {
+        until = until.max(draft.now.plus(timeout));
+    }
+    if until > draft.now && draft.state.has_format_8() {
         draft.emit(Fact::AutoResolvePostponed { number, until, at: draft.now });
     } else {
         let by = Agent::Service(incident.service);

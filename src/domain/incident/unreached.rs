@@ -14,7 +14,7 @@ use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::id::{ContactMethodId, IncidentNumber, PolicyId};
-use crate::incident::{EscalateReason, Incident, LogEntry, LogEntryKind, NotifyOutcome, PageState, Status};
+use crate::incident::{Incident, LogEntryKind, NotifyOutcome, PageState, Status};
 use crate::user::Urgency;
 
 /// Minimum time between two attempts for the same incident.
@@ -178,14 +178,6 @@ impl Incident {
     /// Returns when the escalation last entered a level or ran out of levels.
     pub(crate) fn last_tried_at(&self) -> Timestamp {
         self.acted.map_or(self.created_at, |acted| acted.at)
-    }
-
-    /// Returns when the escalation last restarted because it had reached no one.
-    pub(crate) fn last_retried_at(&self) -> Option<Timestamp> {
-        let is_retry = |entry: &&LogEntry| {
-            matches!(entry.what, LogEntryKind::Escalated { reason: EscalateReason::Retry, .. })
-        };
-        self.timeline.iter().rev().find(is_retry).map(|entry| entry.at)
     }
 
     fn needs_responder(&self) -> bool {

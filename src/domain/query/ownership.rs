@@ -109,17 +109,13 @@ impl State {
         })
     }
 
-    /// Whether a protected team's incident is on a service that others manage.
+    /// Whether a protected team's incident is on a service that others manage, or was merged into an incident there.
     pub(crate) fn has_foreign_service(&self, incident: &Incident) -> bool {
         let service = self.services.get(&incident.service);
         service.is_some_and(|service| {
-            !self.is_trusted_by(service.escalation_policy, &self.policy_teams(incident.policy))
+            let teams = incident.scopes().flat_map(|(_, policy)| self.policy_teams(policy)).collect();
+            !self.is_trusted_by(service.escalation_policy, &teams)
         })
-    }
-
-    /// Another team's timeout must not end a protected team's escalation, nor cancel the page at the end of a snooze.
-    pub fn may_auto_resolve(&self, incident: &Incident) -> bool {
-        incident.hold.is_some() || !self.has_foreign_service(incident)
     }
 
     /// Whether the service's new alerts may go to this incident. Once it has been handed to others, they could snooze

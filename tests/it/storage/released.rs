@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
+use pd_base::time::Timestamp;
 use pd_domain::format::{NEWEST, is_legacy};
 use pd_kit::rig::Rig;
 use pd_kit::rig::http::Connection;
@@ -75,16 +76,27 @@ fn keeps_names_and_numbers(old: &Value, new: &Value) -> bool {
     })
 }
 
-/// Returns whether a difference results from one of two bug fixes since the latest release. That release omitted
-/// some abilities, and it wrongly reported some log entries as notes.
+/// Returns whether a difference results from a bug fix. Earlier releases omitted some abilities, wrongly reported
+/// some log entries as notes, and counted a hold toward the auto-resolve timeout.
 fn is_corrected(object: &serde_json::Map<String, Value>, key: &str, new: &Value) -> bool {
     match (key, &object[key]) {
         ("abilities", Value::Array(old)) => {
             old.iter().all(|ability| new[key].as_array().unwrap().contains(ability))
         }
+        ("pending_actions", _) => actions_after_hold(object).is_some_and(|expected| new[key] == expected),
         ("type", old) => old == "annotate_log_entry" && object["channel"]["type"] != "note",
         _ => false,
     }
+}
+
+/// Returns a held incident's pending actions, with its auto-resolve postponed by the length of the hold.
+fn actions_after_hold(incident: &serde_json::Map<String, Value>) -> Option<Value> {
+    let time = |value: &Value| Timestamp::parse(value.as_str()?);
+    let held_for = time(&incident.get("hold")?["until"])?.since(time(&incident["created_at"])?);
+    let mut actions = incident["pending_actions"].clone();
+    let resolve = actions.as_array_mut()?.iter_mut().find(|action| action["type"] == "resolve")?;
+    resolve["at"] = time(&resolve["at"])?.plus(held_for).to_iso().into();
+    Some(actions)
 }
 
 /// Returns whether a difference results from the fix to the explanation of incident #14. The incident paged before

@@ -34,6 +34,7 @@ use crate::fact::{self, Fact, RememberedClose};
 use crate::id::{AlertPosition, IncidentNumber, IntegrationId};
 use crate::incident::opening::{Cause, IncidentOpened};
 use crate::incident::{Alert, EscalateReason, Incident, ReleaseReason, ResolveReason};
+use crate::query::incidents::auto_resolve::SUPPRESSED_FOR;
 use crate::service::Service;
 use crate::user::Urgency;
 
@@ -328,7 +329,7 @@ fn trigger(
     let responders = std::mem::take(&mut evaluated.responders);
     opened.policy = responders.policies.first().copied().unwrap_or(opened.policy);
     if evaluated.paging == PagingDecision::Suppress {
-        opened.auto_resolve_at.get_or_insert(draft.now.plus(hold::SUPPRESSED_FOR));
+        opened.auto_resolve_at.get_or_insert(draft.now.plus(SUPPRESSED_FOR));
     }
     draft.emit(Fact::IncidentOpened(Box::new(opened)));
     rules::record_results(draft, number, 0, evaluated, true);

@@ -1,7 +1,5 @@
 //! Places and releases holds. A hold temporarily keeps an incident from paging.
 
-use std::time::Duration;
-
 use pd_base::time::Timestamp;
 
 use super::escalation;
@@ -15,9 +13,6 @@ use crate::incident::{Alert, EscalateReason, Hold, HoldReason, Incident, Release
 use crate::service::Service;
 use crate::service::maintenance::MaintenanceWindow;
 use crate::state::State;
-
-/// How long a suppressed incident stays open if neither its alert source nor an auto-resolve timeout resolves it.
-pub(crate) const SUPPRESSED_FOR: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Returns the hold for a new incident, if any. `since` is when the incident's event was accepted.
 pub(crate) fn hold_for_new(

@@ -1,5 +1,6 @@
 //! Finds, filters and ranks incidents.
 
+pub(crate) mod auto_resolve;
 pub mod involvement;
 pub mod listing;
 pub mod related_changes;

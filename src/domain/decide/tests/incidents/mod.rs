@@ -1,6 +1,7 @@
 //! Tests of the rules for incident commands.
 
 mod acknowledgement;
+mod auto_resolve;
 mod combinations;
 pub(crate) mod commands;
 mod major_incidents;

@@ -140,6 +140,10 @@ fn another_teams_auto_resolve_timeout_does_not_end_the_incident() {
     world.accepts(Some("cid"), acknowledge());
     world.wait_until(hours(0, 5).end);
     assert!(world.state.incidents[&FIRST].is_open());
+    world.accepts(OUTSIDER, Operation::CreateIncident(Box::new(outsider::page(infra))));
+    world.accepts(Some("ann"), Operation::Merge { into: SECOND, sources: vec![FIRST] });
+    world.wait_until(hours(0, 10).end);
+    assert!(world.state.incidents[&SECOND].is_open());
 }
 
 #[test]
