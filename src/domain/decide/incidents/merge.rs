@@ -20,7 +20,9 @@ use crate::fact::Fact;
 use crate::id::IncidentNumber;
 use crate::incident::merged_source::{MergedSource, RaisedPriority};
 use crate::incident::responder::Responder;
-use crate::incident::{EscalateReason, Incident, ReleaseReason, ResolveReason, Status, UnacknowledgeReason};
+use crate::incident::{
+    EscalateReason, HoldReason, Incident, ReleaseReason, ResolveReason, Status, UnacknowledgeReason,
+};
 use crate::state::State;
 use crate::user::Urgency;
 
@@ -155,7 +157,18 @@ fn merge_one(draft: &mut Draft, by: Agent, source: &Incident, into: IncidentNumb
             hold::release(draft, &target, ReleaseReason::Joined);
         }
     }
+    keep_shorter_hold(draft, source, into);
     Ok(())
+}
+
+/// Makes a held target page no later than a held source would have.
+fn keep_shorter_hold(draft: &mut Draft, source: &Incident, into: IncidentNumber) {
+    let Some(mut hold) = source.hold.clone().filter(|_| draft.state.has_format_8()) else { return };
+    // Extending another service's maintenance window must not hold the target's own alerts.
+    if draft.incident(into).is_some_and(|target| target.service != source.service) {
+        hold.reason = HoldReason::Paused;
+    }
+    hold::shorten(draft, into, Some(hold), ReleaseReason::Joined);
 }
 
 fn carry_over(

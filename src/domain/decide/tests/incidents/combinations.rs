@@ -34,7 +34,14 @@ fn merging_with_held_incident_never_silences_active_incident() {
          3m: alerts of #2 go to #1, #2 resolved (Merged { into: #1 }), #1 released (Joined), \
          #1 level 1 ann, page ann",
     );
-    // Merging two paused incidents keeps the target's pause.
+    // Merging two paused incidents keeps the pause that ends first.
+    check(
+        "auto-pause 5m; 0m trigger a; 3m trigger b; 4m ann merge 2 1; 9m",
+        "0m: #1 opened, #1 paused until 5m
+         3m: #2 opened, #2 paused until 8m
+         4m: alerts of #1 go to #2, #1 resolved (Merged { into: #2 }), #2 paused until 5m
+         5m: #2 released (StillFiring), #2 level 1 ann, page ann",
+    );
     check(
         "auto-pause 5m; 0m trigger a; 3m trigger b; 4m ann merge 1 2; 9m",
         "0m: #1 opened, #1 paused until 5m
