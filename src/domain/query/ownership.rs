@@ -11,6 +11,7 @@ use crate::id::{
 use crate::incident::Incident;
 use crate::service::Service;
 use crate::state::State;
+use crate::user::team::Team;
 
 pub type Teams = BTreeSet<TeamId>;
 
@@ -121,10 +122,18 @@ impl State {
     /// Whether the service's new alerts may go to this incident. Once it has been handed to others, they could snooze
     /// it, and with it every alert of a protected team that joins it.
     pub(crate) fn may_receive_alerts(&self, number: IncidentNumber, service: &Service) -> bool {
-        self.incidents.get(&number).is_some_and(|incident| {
-            incident.policy == service.escalation_policy
-                || self.is_trusted_by(incident.policy, &self.policy_teams(service.escalation_policy))
-        })
+        let Some(incident) = self.incidents.get(&number) else { return false };
+        let is_handled_by = |team: &Team| {
+            let mut assignees = incident.assignments.iter().map(|assignment| assignment.user);
+            team.policies.contains(&incident.policy)
+                && (!incident.escalation.by_hand || assignees.any(|user| team.role_of(user).is_some()))
+        };
+        let follows_own_policy = incident.policy == service.escalation_policy && !incident.escalation.by_hand;
+        follows_own_policy
+            || self
+                .teams
+                .referrers(service.escalation_policy)
+                .all(|team| !team.is_protected() || is_handled_by(team))
     }
 
     /// Whether whoever may edit `policy` may also influence these teams, because every protected one owns it.

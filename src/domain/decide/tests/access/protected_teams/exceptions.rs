@@ -125,6 +125,20 @@ fn new_alerts_neither_join_nor_reopen_an_incident_that_was_handed_to_another_tea
 }
 
 #[test]
+fn new_alerts_join_a_manually_assigned_incident_only_if_a_member_has_it() {
+    for (assignee, incidents) in [("ann", 1), ("mal", 2)] {
+        let mut world = world(Observer);
+        set_up(&mut world, "group", "time");
+        trigger(&mut world, key(), "disk");
+        let assign =
+            IncidentChange { assignees: Some(vec![world.user(assignee)]), ..IncidentChange::of(FIRST) };
+        world.accepts(Some("ann"), Operation::UpdateIncidents(vec![assign]));
+        trigger(&mut world, key(), "memory");
+        assert_eq!(world.state.incidents.len(), incidents, "{assignee}");
+    }
+}
+
+#[test]
 fn another_teams_auto_resolve_timeout_does_not_end_the_incident() {
     let mut world = world(Observer);
     let infra = service_id(&world, "infra");
