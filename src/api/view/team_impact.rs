@@ -31,7 +31,7 @@ pub(crate) fn describe(before: &State, after: &State, now: Timestamp) -> Vec<Str
     let new_rules = after.global_rules().iter().filter(|rule| !before.global_rules().contains(rule));
     let mut all =
         objects.chain(new_rules.map(|rule| rule_scope(after, rule))).filter(|lines| !lines.is_empty());
-    let mut lines = Vec::from_iter(lost_protection(before, after));
+    let mut lines = moved_services(before, after, now);
     lines.extend(all.by_ref().take(OBJECTS_MAX).flatten());
     if all.next().is_some() {
         lines.push("more changes affect teams than can be listed; preview fewer at a time".to_owned());
@@ -39,20 +39,61 @@ pub(crate) fn describe(before: &State, after: &State, now: Timestamp) -> Vec<Str
     lines
 }
 
-/// Names the services that leave a protected team, directly or with their policy, and that no other team protects.
-fn lost_protection(before: &State, after: &State) -> Option<String> {
+/// Describes the effects of moving services into or out of a protected team, directly or with their policy.
+fn moved_services(before: &State, after: &State, now: Timestamp) -> Vec<String> {
+    let mut lines = Vec::new();
+    let mut exposed = Vec::new();
+    let mut protected = Vec::new();
+    for id in services_with_new_owners(before, after) {
+        if after.is_protected_service(id) {
+            protected.push(id);
+        } else if before.is_protected_service(id) {
+            exposed.push(id);
+        }
+    }
+    let names = |ids: &[ServiceId]| {
+        some_of(ids.iter().filter_map(|id| Some(&after.services.get(id)?.name)), NAMES_MAX)
+    };
+    if !exposed.is_empty() {
+        lines.push(format!("protection ends for {}; any manager can then stop the pages", names(&exposed)));
+        lines.extend(side_effects(before, after, &exposed, &names(&exposed), now));
+    }
+    if !protected.is_empty() {
+        lines.extend(side_effects(before, after, &protected, &names(&protected), now));
+        lines.extend(incidents_left_behind(after, &protected));
+    }
+    lines
+}
+
+/// `services` must be sorted.
+fn incidents_left_behind(state: &State, services: &[ServiceId]) -> Option<String> {
+    let left = state.incidents.values().filter(|incident| {
+        incident.is_open()
+            && services.binary_search(&incident.service).is_ok()
+            && state.policy_teams(incident.policy) != state.service_teams(incident.service)
+    });
+    let numbers = some_of(left.map(|incident| format!("#{}", incident.number)), NAMES_MAX);
+    (!numbers.is_empty()).then(|| {
+        format!("open incidents keep their policy and team; move {numbers} with `pd assign --policy`")
+    })
+}
+
+fn services_with_new_owners(before: &State, after: &State) -> BTreeSet<ServiceId> {
     let mut candidates = BTreeSet::new();
     for (kind, id) in after.changed_objects(before) {
         if kind == Kind::Service {
             candidates.insert(ServiceId::from(id));
-        } else if let Some(team) = before.teams.get(&TeamId::from(id)) {
+        }
+        for team in [before, after].into_iter().filter_map(|state| state.teams.get(&TeamId::from(id))) {
             let services = team.policies.iter().flat_map(|policy| before.services.referrers(*policy));
             candidates.extend(services.map(|service| service.id));
         }
     }
-    candidates.retain(|id| before.is_protected_service(*id) && !after.is_protected_service(*id));
-    let names = some_of(candidates.iter().filter_map(|id| Some(&after.services.get(id)?.name)), NAMES_MAX);
-    (!names.is_empty()).then(|| format!("protection ends for {names}; any manager can then stop the pages"))
+    candidates.retain(|id| {
+        let exists = before.services.contains_key(id) && after.services.contains_key(id);
+        exists && before.service_teams(*id) != after.service_teams(*id)
+    });
+    candidates
 }
 
 fn protection(before: &State, after: &State, id: TeamId, now: Timestamp) -> Vec<String> {
@@ -64,7 +105,9 @@ fn protection(before: &State, after: &State, id: TeamId, now: Timestamp) -> Vec<
     let old = before.teams.get(&id);
     let mut lines = permission_changes(after, old.map(|old| &**old), new);
     if new.is_protected() != old.is_some_and(|old| old.is_protected()) {
-        lines.extend(side_effects(before, after, new, now));
+        let services = new.policies.iter().flat_map(|policy| after.services.referrers(*policy));
+        let services: Vec<ServiceId> = services.map(|service| service.id).collect();
+        lines.extend(side_effects(before, after, &services, "its services", now));
     }
     let mut lines: Vec<_> = lines.iter().map(|line| format!("team {}: {line}", new.name)).collect();
     lines.extend(new.policies.iter().flat_map(|policy| newly_shared(before, after, *policy)));
@@ -103,36 +146,40 @@ fn permission_changes(state: &State, old: Option<&Team>, new: &Team) -> Vec<Stri
     changes.into_iter().map(line).collect()
 }
 
-/// Lists what starts or stops applying to the team's services.
-fn side_effects(before: &State, after: &State, team: &Team, now: Timestamp) -> Vec<String> {
-    let services = team.policies.iter().flat_map(|policy| after.services.referrers(*policy));
-    let services: Vec<ServiceId> = services.map(|service| service.id).collect();
-    let applies = if team.is_protected() { "no longer applies" } else { "applies again" };
+/// Lists what starts or stops applying to services that gain or lose protection. `label` names them.
+fn side_effects(
+    before: &State,
+    after: &State,
+    services: &[ServiceId],
+    label: &str,
+    now: Timestamp,
+) -> Vec<String> {
+    let is_protected = services.iter().all(|id| after.is_protected_service(*id));
+    let applies = if is_protected { "no longer applies" } else { "applies again" };
     let mut lines = Vec::new();
     for rule in after.global_rules().iter().filter(|rule| !rule.disabled) {
         if services.iter().any(|id| before.rule_applies_to(rule, *id) != after.rule_applies_to(rule, *id)) {
-            lines.push(format!("global rule `{}` {applies} to its services", rule.name));
+            lines.push(format!("global rule `{}` {applies} to {label}", rule.name));
         }
     }
     for window in after.windows.values().filter(|window| !window.is_past(now)) {
         if services.iter().any(|id| before.window_covers(window, *id) != after.window_covers(window, *id)) {
-            lines.push(format!("maintenance window `{}` {applies} to its services", window.description));
-        } else if team.is_protected() && services.iter().any(|id| after.window_covers(window, *id)) {
+            lines.push(format!("maintenance window `{}` {applies} to {label}", window.description));
+        } else if is_protected && services.iter().any(|id| after.window_covers(window, *id)) {
             lines.push(format!(
-                "maintenance window `{}` still holds its alerts; see `pd maintenance list`",
+                "maintenance window `{}` still holds the alerts of {label}; see `pd maintenance list`",
                 window.description
             ));
         }
     }
-    if team.is_protected() && services.iter().any(|id| before.services.contains_key(id)) {
+    if is_protected && services.iter().any(|id| before.services.contains_key(id)) {
         lines
             .push("routing keys that others have already seen keep working until you rotate them".to_owned());
         let mut opsgenie = after.sharing_keys.iter().filter_map(|id| after.integration(*id));
         if opsgenie.any(|(service, _)| !services.contains(&service.id)) {
-            lines.push(
-                "other teams' Opsgenie keys can no longer update its alerts or ping its heartbeats"
-                    .to_owned(),
-            );
+            lines.push(format!(
+                "other teams' Opsgenie keys can no longer update the alerts or ping the heartbeats of {label}"
+            ));
         }
     }
     lines
@@ -219,7 +266,7 @@ fn scope(
     let exempt = state.protected(exempt.flat_map(|service| state.service_teams(*service)).collect());
     if !exempt.is_empty() {
         lines.push(format!(
-            "{subject} does not apply to protected {}; an admin can add --include-protected-teams",
+            "{subject} skips the services of protected {}; an admin can add --include-protected-teams",
             team_names(state, &exempt)
         ));
     }

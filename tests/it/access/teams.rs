@@ -49,7 +49,7 @@ fn protecting_a_team_first_shows_who_gains_and_loses_permissions() {
             "pat gains permission to change its configuration",
             "mia loses permission",
             "global rule `quiet` no longer applies",
-            "maintenance window `both` still holds its alerts",
+            "maintenance window `both` still holds the alerts of its services",
         ],
     );
     assert!(!office.run("pd team show payments").contains("protected"));
@@ -74,7 +74,7 @@ fn protected_team_is_paged_whatever_another_teams_manager_does() {
     for command in [DROP_CRITICAL, "pd maintenance create all --if \"severity == 'critical'\" --for 1d"] {
         assert_contains_all(
             &office.run(&format!("as mia {command}")),
-            &["does not apply to protected team payments"],
+            &["skips the services of protected team payments"],
         );
     }
     office.run("as mia pd trigger 'cards fail' --service checkout --severity critical");
@@ -155,6 +155,23 @@ fn sender_can_add_details_to_a_page() {
     let office = protected_office();
     office.run("as mia pd page pat help --no-wait; as mia pd note 1 only in Berlin");
     assert_contains_all(&office.run("as pat pd show 1"), &["only in Berlin"]);
+}
+
+#[test]
+fn moving_a_service_into_a_protected_team_names_what_changes_and_what_stays() {
+    let office = protected_office();
+    office.trigger("network", "packet loss");
+    office.run(
+        "pd rule add urgent --severity critical; pd maintenance create patch --service network --for 1d",
+    );
+    assert_contains_all(
+        &office.run("pd service set network --policy payments"),
+        &[
+            "global rule `urgent` no longer applies to network",
+            "maintenance window `patch` still holds the alerts of network",
+            "move #1 with `pd assign --policy`",
+        ],
+    );
 }
 
 #[test]
