@@ -200,6 +200,7 @@ fn unprotected_team_hears_about_outside_changes_and_reads_its_audit_log() {
             "mia changed escalation policy payments",
             "pd audit --team payments",
         ),
+        ("policy set default --team payments", "mia changed team payments", "Changed: policies"),
         ("service disable checkout", "mia changed service checkout", "disabled (now true)"),
         ("service enable checkout", "mia changed service checkout", "disabled (now false)"),
         ("service delete checkout --confirm checkout", "mia deleted service checkout", "not a member"),

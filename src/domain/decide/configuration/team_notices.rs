@@ -98,12 +98,13 @@ fn affects_paging(change: &Change) -> bool {
     }
 }
 
-/// Whether the change only adds policies or schedules to a team, or integrations to a service.
+/// Whether the change only adds new policies or schedules to a team, or integrations to a service.
 fn only_adds_objects(old: &State, new: &State, change: &Change) -> bool {
     let is_list = |field: &Field| matches!(&*field.name, "policies" | "schedules" | "integrations");
     let Some(id) = change.object.filter(|_| change.fields.iter().all(is_list)) else { return false };
-    if let [Some(old), Some(new)] = [old, new].map(|state| state.teams.get(&TeamId::from(id))) {
-        return new.policies.starts_with(&old.policies) && new.schedules.starts_with(&old.schedules);
+    if let [Some(before), Some(after)] = [old, new].map(|state| state.teams.get(&TeamId::from(id))) {
+        return after.policies.iter().filter(|id| old.policies.contains_key(*id)).eq(&before.policies)
+            && after.schedules.iter().filter(|id| old.schedules.contains_key(*id)).eq(&before.schedules);
     }
     let versions = [old, new].map(|state| state.services.get(&ServiceId::from(id)));
     matches!(versions, [Some(old), Some(new)] if new.integrations.starts_with(&old.integrations))
