@@ -222,15 +222,18 @@ impl Providers {
 
     fn note_problem(&self, n: usize, problem: ProviderProblem) {
         let at = self.clock.monotonic();
-        let reply = Arc::clone(&problem.reply);
-        let previous = self.problems.lock()[n].replace(KnownProblem { problem, at, accepted_at: None });
-        if previous.is_none_or(|previous| previous.health(at) == ProviderHealth::Working) {
-            tracing::warn!(
+        let known = &mut self.problems.lock()[n];
+        match known.as_ref().map_or(ProviderHealth::Working, |known| known.health(at)) {
+            ProviderHealth::Working => tracing::warn!(
                 provider = self.list[n].name,
-                error = &*reply,
+                error = &*problem.reply,
                 "a notification provider is failing"
-            );
+            ),
+            // A failed send must not replace the report, or the next accepted message would count as a recovery.
+            ProviderHealth::LosingMessages if problem.reported_at.is_none() => return,
+            ProviderHealth::LosingMessages | ProviderHealth::Rejecting => {}
         }
+        *known = Some(KnownProblem { problem, at, accepted_at: None });
     }
 
     /// Records that the provider accepted a message, or rejected it because of its recipient or content.
@@ -401,6 +404,18 @@ mod tests {
         assert!(is_failing());
         tokio::time::sleep(REPORT_WAIT).await;
         assert!(!is_failing());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn failed_send_does_not_erase_a_failure_report() {
+        let resetting = Arc::new(Fixed(Outcome::Unknown { reason: "reset".to_owned() }, AtomicUsize::new(0)));
+        let mut providers = providers(&[&resetting]);
+        providers.note_undelivered(&report("a", Fault::Provider { todo: None }));
+        providers.send(&fixture::message()).await;
+        providers.list[0].transport = accepting();
+        providers.send(&fixture::message()).await;
+        let problem = providers.statuses().remove(0).problem;
+        assert_eq!(problem.map(|problem| problem.reply), Some("not delivered".into()));
     }
 
     #[tokio::test(start_paused = true)]

@@ -124,7 +124,10 @@ impl Providers {
 
     pub fn recover(&self) {
         for route in self.routes.values() {
-            route.front.forward_to(&route.working_url);
+            // Switching resets the open connections, which would be a new failure for a provider that accepts messages.
+            if route.broken_url.as_ref() != Some(&route.working_url) {
+                route.front.forward_to(&route.working_url);
+            }
         }
     }
 
