@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use pd_base::config::CommitlogSync;
 use pd_store::cassandra::{InitError, OpenError, connect, default_replication, init};
+use scylla::statement::Statement;
 
 use crate::store::{access, open, store};
 
@@ -40,10 +41,12 @@ async fn opening_store_detects_schema_durability_and_datacenter_problems() {
     // Without `durable_writes`, this keyspace bypasses the commit log, regardless of the commit log's settings.
     let session = connect(&access(store.name())).await.unwrap();
     let replication = "{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}";
-    let cql = format!(
+    let mut create = Statement::new(format!(
         "CREATE KEYSPACE IF NOT EXISTS pd_volatile WITH replication = {replication} AND durable_writes = false"
-    );
-    session.query_unpaged(cql, ()).await.unwrap();
+    ));
+    // The session's timeout is for reads and writes. As in `pd store init`, a schema change gets longer.
+    create.set_request_timeout(Some(Duration::from_mins(1)));
+    session.query_unpaged(create, ()).await.unwrap();
     let mut volatile = access(&format!("{hosts}/pd_volatile"));
     let error = open(&volatile).await.unwrap_err();
     assert!(error.to_string().contains("ALTER KEYSPACE pd_volatile WITH durable_writes = true"), "{error}");
