@@ -189,6 +189,47 @@ fn alert_source_on_another_teams_service_is_not_protected() {
 }
 
 #[test]
+fn another_teams_rules_still_apply_to_its_alert_after_reassignment() {
+    let mut world = world(Observer);
+    trigger(&mut world, key_of("inbox"), "disk");
+    let reassign = IncidentChange { policy: Some(world.policy), ..IncidentChange::of(FIRST) };
+    world.accepts(OUTSIDER, Operation::UpdateIncidents(vec![reassign]));
+    let scope = RuleScope::Service(service_id(&world, "inbox"));
+    world.accepts(OUTSIDER, Operation::SetRules { scope, rules: vec![rule(&world, "quiet then drop")] });
+    trigger(&mut world, key_of("inbox"), "disk");
+    assert_eq!(world.state.incidents[&FIRST].alerts[0].events, 1);
+    // The rule drops only new events. The team's escalation continues.
+    world.wait_until(hours(0, 1).end);
+    assert_eq!(assignees(&world), ["cid"]);
+}
+
+#[test]
+fn another_teams_incident_is_not_protected_by_involving_a_member() {
+    let ann = world(Observer).user("ann");
+    let assign = IncidentChange { assignees: Some(vec![ann]), ..IncidentChange::of(FIRST) };
+    let ask = Operation::RequestResponders {
+        incident: FIRST,
+        message: "help".into(),
+        users: vec![ann],
+        policies: Vec::new(),
+    };
+    for involve_member in [Operation::UpdateIncidents(vec![assign]), ask] {
+        let mut world = world(Observer);
+        let change = ServiceChange {
+            auto_resolve_timeout: Some(Some(Duration::from_mins(10))),
+            ..ServiceChange::default()
+        };
+        let id = service_id(&world, "inbox");
+        world.accepts(OUTSIDER, Operation::UpdateService { id, change: Box::new(change) });
+        trigger(&mut world, key_of("inbox"), "disk");
+        world.accepts(OUTSIDER, involve_member);
+        world.accepts(OUTSIDER, acknowledge());
+        world.wait_until(hours(0, 1).end);
+        assert!(!world.state.incidents[&FIRST].is_open());
+    }
+}
+
+#[test]
 fn only_an_admin_can_apply_a_global_rule_to_protected_teams() {
     let mut world = world(Observer);
     let drop = Rule { include_protected_teams: true, ..rule(&world, "quiet then drop") };
