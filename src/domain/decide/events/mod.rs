@@ -16,7 +16,7 @@ pub(crate) mod title;
 
 use std::sync::Arc;
 
-use self::holds::{own_hold, release_if_not_paused, release_if_uncovered, release_suppressed};
+use self::holds::own_hold;
 use self::options::Applied;
 use self::rules::{PagingDecision, RuleStep, RulesResult};
 use self::source_order::CloseKind;
@@ -145,9 +145,7 @@ fn apply(
             if position != Position::Overtaken && (is_worse || updates_title) {
                 title::update_from_event(draft, at, event, evaluated);
             }
-            release_if_uncovered(draft, number, event, evaluated);
-            release_if_not_paused(draft, number, event, evaluated);
-            release_suppressed(draft, number, evaluated);
+            holds::recheck_for_repeat(draft, number, event, evaluated);
         }
         (EventAction::Trigger, None) => {
             // If the source reports the order of its events, trust that order instead of comparing the clocks of

@@ -6,21 +6,18 @@ use std::time::Duration;
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
-use super::apply_severity;
-use super::holds::{own_hold, release_suppressed};
 use super::rules::RulesResult;
+use super::{apply_severity, holds};
 use crate::access::actor::Agent;
 use crate::decide::draft::{Draft, Savepoint};
 use crate::decide::incidents::acknowledgement;
-use crate::decide::paging::{escalation, hold};
+use crate::decide::paging::escalation;
 use crate::event::source_order::CLOCK_SKEW_MAX;
 use crate::event::unapplied::Reason;
 use crate::event::{DedupKey, Event, EventAction};
 use crate::fact::{Close, Fact};
 use crate::id::{AlertPosition, IncidentNumber, IntegrationId};
-use crate::incident::{
-    EscalateReason, HoldReason, Incident, LogEntryKind, ReleaseReason, Status, UnacknowledgeReason,
-};
+use crate::incident::{EscalateReason, Incident, LogEntryKind, Status, UnacknowledgeReason};
 use crate::system::outage::HandledTriggers;
 
 /// An alert that was buffered for longer than this may well have been resolved since.
@@ -106,21 +103,13 @@ pub(super) fn correct_outdated_rules(
     event: &Event,
     evaluated: &mut RulesResult,
 ) {
-    let Some((incident, alert)) = draft.state.alert(position) else { return };
+    let Some((_, alert)) = draft.state.alert(position) else { return };
     if event.action != EventAction::Trigger || !alert.is_open() {
         return;
     }
     let AlertPosition { number, index } = position;
-    // Only an alert's first trigger decides how long it is paused.
-    let has_caused_pause = alert.created_at == event.accepted_at
-        && incident.hold.as_ref().is_some_and(|hold| hold.reason == HoldReason::Paused);
     apply_severity(draft, number, index, alert.integration, evaluated);
-    release_suppressed(draft, number, evaluated);
-    if has_caused_pause {
-        let service = Arc::clone(&evaluated.service);
-        let correct_hold = own_hold(draft, &service, event, evaluated);
-        hold::shorten(draft, number, correct_hold, ReleaseReason::StillFiring);
-    }
+    holds::recheck_for_repeat(draft, number, event, evaluated);
 }
 
 /// Whether a replayed acknowledge or resolve event has had its effect, which something later may have ended.

@@ -79,6 +79,20 @@ fn quiet_alert_pages_if_its_rule_was_removed_meanwhile() {
 }
 
 #[test]
+fn repeat_of_a_paused_alert_pages_if_its_rule_was_removed_meanwhile() {
+    for is_removed in [false, true] {
+        let mut outage = Outage::new();
+        set_up(&mut outage.world, "global", "quiet then pause 60m");
+        outage.run("db trigger; cut a");
+        if is_removed {
+            outage.world.accepts(None, Operation::SetRules { scope: RuleScope::Global, rules: Vec::new() });
+        }
+        outage.run("a trigger; a recover");
+        assert_eq!(outage.pages_in_recovery, usize::from(is_removed));
+    }
+}
+
+#[test]
 fn incident_of_a_deleted_heartbeat_is_resolved() {
     for (is_deleted, expected) in [(false, "#101 level 1 x0"), (true, "#101 resolved x0")] {
         let mut outage = Outage::new();
