@@ -1,6 +1,6 @@
 //! Runs many seeds of the simulation on all cores.
 //!
-//! `cargo bench --bench simulation [-- --seeds N] [--from SEED] [--mode safety|liveness|overload|answers|senders|upgrade|outage|providers] [--trace]`
+//! `cargo bench --bench simulation [-- --seeds N] [--from SEED] [--mode safety|liveness|overload|answers|senders|holds|upgrade|outage|providers] [--trace]`
 //! prints the number of seeds per second. If a seed fails, it prints the seed and its trace, and exits with code 1.
 //!
 //! - `--keep-going` runs all seeds and lists the ones that failed.
@@ -45,6 +45,7 @@ fn main() -> ExitCode {
         Some("overload") => &[Mode::Overload],
         Some("answers") => &[Mode::Replies],
         Some("senders") => &[Mode::Sources],
+        Some("holds") => &[Mode::Holds],
         Some("upgrade") => &[Mode::Upgrade],
         Some("outage") => &[Mode::Outage],
         Some("providers") => &[Mode::Providers],
@@ -53,6 +54,7 @@ fn main() -> ExitCode {
             Mode::Liveness,
             Mode::Replies,
             Mode::Sources,
+            Mode::Holds,
             Mode::Upgrade,
             Mode::Outage,
             Mode::Providers,
@@ -78,6 +80,7 @@ fn main() -> ExitCode {
             Mode::Overload,
             Mode::Replies,
             Mode::Sources,
+            Mode::Holds,
             Mode::Upgrade,
             Mode::Outage,
             Mode::Providers,

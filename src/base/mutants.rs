@@ -163,6 +163,12 @@ mutants! {
     UnreachedAbandoned,
     /// A page waits for a failing provider, instead of moving on to the next contact method or level.
     FailingProviderAwaited,
+    /// A paused incident stays paused when its alert repeats with an event that would page sooner.
+    RepeatKeepsPause,
+    /// A held incident that is merged into another one waits for the target's longer hold.
+    MergeKeepsLongerHold,
+    /// The auto-resolve timeout includes the time that an incident was held.
+    AutoResolveCountsHold,
     /// Truncated slots are not sealed, so an append to one of them is reported as successful.
     NoSealOnTruncation,
     /// An intake accepts input as fast as the store can write it, no matter how far behind the stages are.

@@ -90,6 +90,9 @@ const FOUND_BY: &[(Mutant, u64, Mode)] = &[
     (Mutant::BudgetIgnored, 3, Mode::Providers),
     (Mutant::UnreachedAbandoned, 8, Mode::Providers),
     (Mutant::FailingProviderAwaited, 3, Mode::Providers),
+    (Mutant::RepeatKeepsPause, 1, Mode::Holds),
+    (Mutant::MergeKeepsLongerHold, 1, Mode::Holds),
+    (Mutant::AutoResolveCountsHold, 1, Mode::Holds),
 ];
 
 /// Bugs that are found by unit tests instead of the simulation. The simulation misses them for one of three

@@ -42,6 +42,11 @@ fn sources_mode_violates_no_invariants() {
 }
 
 #[test]
+fn holds_mode_violates_no_invariants() {
+    clean_run(seed(), Mode::Holds, false);
+}
+
+#[test]
 fn outage_mode_violates_no_invariants() {
     clean_run(seed(), Mode::Outage, false);
 }

@@ -70,6 +70,7 @@ pub(super) fn installation(mode: Mode) -> &'static Installation {
     static BASIC: OnceLock<Installation> = OnceLock::new();
     static WITH_REPLIES: OnceLock<Installation> = OnceLock::new();
     static WITH_SCHEDULE: OnceLock<Installation> = OnceLock::new();
+    static WITH_PAUSES: OnceLock<Installation> = OnceLock::new();
     static FIRST_FORMAT: OnceLock<Installation> = OnceLock::new();
     static SINGLE_CHANNELS: OnceLock<Installation> = OnceLock::new();
     match mode {
@@ -82,6 +83,13 @@ pub(super) fn installation(mode: Mode) -> &'static Installation {
             builder.add_missed_heartbeats();
             builder.add_orchestration();
             builder.add_protected_team();
+            builder.build()
+        }),
+        Mode::Holds => WITH_PAUSES.get_or_init(|| {
+            let mut builder = InstallationBuilder::new().with_services();
+            for operation in super::holds::setup(&builder.state) {
+                builder.execute(operation);
+            }
             builder.build()
         }),
         Mode::Upgrade => FIRST_FORMAT.get_or_init(|| {

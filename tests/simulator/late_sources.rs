@@ -70,7 +70,7 @@ async fn deliver(simulation: Arc<SimulationRun>, rng: Rng, change: StateChange, 
         let marker = format!("{dedup_key}.{number}.{copy}.{attempt}");
         simulation.trace.log(dedup_key, &marker, || format!("sends {action:?} {order:?} ({marker})"));
         simulation.check(|check, _| check.record_change(&marker, change.clone()));
-        let body = event_body(routing_key, action.as_str(), dedup_key, &marker).into_bytes();
+        let body = event_body(routing_key, action.as_str(), dedup_key, &marker, "critical").into_bytes();
         let event_options = Arc::new(EventOptions { order: Some(order), ..EventOptions::default() });
         let event = Translated {
             key: routing_key,

@@ -18,6 +18,7 @@ mod check;
 mod clock;
 mod fault_schedule;
 mod gate;
+mod holds;
 mod installation;
 mod late_sources;
 mod monitoring;
@@ -153,6 +154,9 @@ async fn simulate(seed: u64, mode: Mode, with_trace: bool) -> Report {
         tokio::spawn(administrator::run(Arc::clone(&simulation), administrator::change_shifts));
         tokio::spawn(administrator::run(Arc::clone(&simulation), administrator::edit_policy_or_schedule));
         tokio::spawn(administrator::run(Arc::clone(&simulation), administrator::report_outage));
+    }
+    if mode == Mode::Holds {
+        tokio::spawn(administrator::run(Arc::clone(&simulation), holds::merge_into_paused));
     }
     if let Some(scenario) = outage {
         tokio::spawn(outages::run(Arc::clone(&simulation), scenario));

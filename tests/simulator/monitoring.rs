@@ -14,7 +14,9 @@ use pd_wire::status::BUFFERED_HEADER;
 use tokio::time::timeout;
 use tower::ServiceExt as _;
 
+use super::holds::Pause;
 use super::installation::installation;
+use super::plan::Mode;
 use super::rng::Rng;
 use super::simulation_run::{Intake, SimulationRun, machine_name};
 
@@ -134,7 +136,9 @@ async fn send(
             format!("sends {} {verb} {} ({marker})", machine_name(machine), key.name)
         });
         let began = simulation.elapsed();
-        let response = post(intake, event_body(routing_key, verb, &key.name, &marker)).await;
+        let severity =
+            if simulation.plan.mode == Mode::Holds { Pause::of_event(&marker).severity } else { "critical" };
+        let response = post(intake, event_body(routing_key, verb, &key.name, &marker, severity)).await;
         let status = response.as_ref().map(Response::status);
         let ended = simulation.elapsed();
         simulation.trace.log(&name, status.map(|status| status.as_u16()), || match status {
@@ -167,9 +171,15 @@ async fn send(
     }
 }
 
-pub(super) fn event_body(routing_key: RoutingKey, verb: &str, key: &str, marker: &str) -> String {
+pub(super) fn event_body(
+    routing_key: RoutingKey,
+    verb: &str,
+    key: &str,
+    marker: &str,
+    severity: &str,
+) -> String {
     format!(
-        r#"{{"routing_key":"{routing_key}","event_action":"{verb}","dedup_key":"{key}","client":"{marker}","payload":{{"summary":"{key} is bad","source":"probe","severity":"critical"}}}}"#
+        r#"{{"routing_key":"{routing_key}","event_action":"{verb}","dedup_key":"{key}","client":"{marker}","payload":{{"summary":"{key} is bad","source":"probe","severity":"{severity}"}}}}"#
     )
 }
 

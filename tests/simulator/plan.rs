@@ -27,6 +27,8 @@ pub enum Mode {
     /// A liveness run in which alert sources attach ordering information to their events. The events may arrive
     /// late or twice.
     Sources,
+    /// A liveness run in which incidents are paused, merged and auto-resolved.
+    Holds,
     /// A liveness run on data in the first storage format. Processes crash while migrating it, and an administrator
     /// later enables the newest format.
     Upgrade,
@@ -221,14 +223,20 @@ impl Plan {
                 (heals_at, heals_at, heals_at + seconds(201))
             }
             Mode::Overload => (seconds(300), seconds(240), seconds(450)),
-            Mode::Replies | Mode::Sources | Mode::Upgrade => (seconds(300), seconds(250), seconds(450)),
+            Mode::Replies | Mode::Sources | Mode::Holds | Mode::Upgrade => {
+                (seconds(300), seconds(250), seconds(450))
+            }
         };
         if mode == Mode::Replies {
             // This mode has many providers, and each of them should fail occasionally.
             fault_kinds.extend([FaultKind::Provider; 2]);
         }
         // The approximate total number of events, regardless of the number of monitoring systems.
-        let events = if matches!(mode, Mode::Replies | Mode::Sources | Mode::Upgrade) { 100 } else { 200 };
+        let events = if matches!(mode, Mode::Replies | Mode::Sources | Mode::Holds | Mode::Upgrade) {
+            100
+        } else {
+            200
+        };
         let event_pause = events_until * u32::try_from(monitors).unwrap_or(1) / events;
         // Use low limits so that even short runs reach them.
         let (entry_bytes_max, bundle_max) = match seed % 4 {
@@ -265,6 +273,7 @@ impl Plan {
                 Mode::Liveness
                 | Mode::Overload
                 | Mode::Sources
+                | Mode::Holds
                 | Mode::Upgrade
                 | Mode::Outage
                 | Mode::Providers => None,
@@ -299,6 +308,7 @@ impl Plan {
             | Mode::Liveness
             | Mode::Overload
             | Mode::Sources
+            | Mode::Holds
             | Mode::Upgrade
             | Mode::Outage
             | Mode::Providers => &[Channel::Email, Channel::Webhook, Channel::Sms, Channel::Console],

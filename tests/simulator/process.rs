@@ -317,6 +317,7 @@ async fn run_process(simulation: Arc<SimulationRun>, machine: usize, process: Pr
         | Mode::Liveness
         | Mode::Replies
         | Mode::Sources
+        | Mode::Holds
         | Mode::Upgrade
         | Mode::Outage
         | Mode::Providers => jobs,

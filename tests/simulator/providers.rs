@@ -202,6 +202,7 @@ async fn deliver(
                 | Mode::Liveness
                 | Mode::Overload
                 | Mode::Sources
+                | Mode::Holds
                 | Mode::Upgrade
                 | Mode::Outage => "taken".to_owned(),
             };

@@ -84,6 +84,12 @@ impl IncidentChecks {
                 self.open.remove(&(alert.integration, alert.dedup_key.clone()));
                 None
             }
+            Fact::AlertsMoved { from, to, .. } => {
+                for number in self.open.values_mut().filter(|number| *number == from) {
+                    *number = *to;
+                }
+                require_open(state, *to).err()
+            }
             Fact::IncidentResolved { number, .. } => {
                 self.open.retain(|_, open| open != number);
                 require_open(state, *number).err()

@@ -8,6 +8,7 @@ mod finish;
 mod formats;
 mod forwards;
 mod heartbeats;
+mod holds;
 mod incidents;
 mod intakes;
 mod journal_observer;
@@ -40,6 +41,7 @@ use uuid::Uuid;
 use self::buffers::BufferChecks;
 use self::deliveries::DeliveryChecks;
 use self::forwards::ForwardChecks;
+use self::holds::HoldChecks;
 use self::incidents::IncidentChecks;
 use self::intakes::IntakeChecks;
 use self::journal_observer::JournalObserver;
@@ -90,6 +92,7 @@ pub(super) struct Checker {
     rules: IncidentChecks,
     keys: KeyChecks,
     order: OrderChecks,
+    holds: HoldChecks,
     messages: MessageChecks,
     overload: OverloadChecks,
     replies: ReplyChecks,
@@ -123,6 +126,7 @@ impl Checker {
             deliveries: DeliveryChecks::default(),
             keys: KeyChecks::default(),
             order: OrderChecks::default(),
+            holds: HoldChecks::default(),
             messages: MessageChecks::default(),
             overload: OverloadChecks::default(),
             replies: ReplyChecks::default(),
@@ -238,6 +242,7 @@ impl Checker {
             violations.extend(self.rules.check_fact(state, fact));
             violations.extend(shifts::check_fact(state, fact));
             violations.extend(heartbeats::check_fact(state, fact));
+            violations.extend(self.holds.check_fact(state, fact));
             // Skip the first entry, which is the initial installation that the checker wrote.
             if seq > Seq::FIRST {
                 violations.extend(formats::check_incidents_fact(state, fact));
@@ -273,6 +278,10 @@ impl Checker {
         for (marker, address) in self.intakes.take_passed_events() {
             self.keys.record_consumed(&marker, address, seq);
             self.order.record_consumed(&marker);
+            self.holds.record_consumed(&marker, address);
+        }
+        if self.mode == Mode::Holds {
+            violations.extend(self.holds.delayed_alerts(self.incidents.state(), entry.at));
         }
         if self.clocks_in_bounds {
             violations.extend(self.order.contradictions(self.incidents.state()));

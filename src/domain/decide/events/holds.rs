@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use pd_base::mutants::{self, Mutant};
+
 use super::rules::{PagingDecision, RulesResult};
 use crate::decide::draft::Draft;
 use crate::decide::paging::hold;
@@ -32,6 +34,7 @@ pub(super) fn recheck_for_repeat(
             return hold::release(draft, &incident, ReleaseReason::NotSuppressed);
         }
         _ if !draft.state.has_format_8() => return,
+        HoldReason::Paused if mutants::is(Mutant::RepeatKeepsPause) => return,
         HoldReason::Paused => {
             let service = Arc::clone(&evaluated.service);
             (own_hold(draft, &service, event, evaluated), ReleaseReason::NotPaused)

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use pd_base::mutants::{self, Mutant};
 use pd_base::triage::DEFAULT_PRIORITY;
 
 use super::responders::{self, RESPONDERS_MAX};
@@ -157,7 +158,9 @@ fn merge_one(draft: &mut Draft, by: Agent, source: &Incident, into: IncidentNumb
             hold::release(draft, &target, ReleaseReason::Joined);
         }
     }
-    keep_shorter_hold(draft, source, into);
+    if !mutants::is(Mutant::MergeKeepsLongerHold) {
+        keep_shorter_hold(draft, source, into);
+    }
     Ok(())
 }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
 use crate::access::actor::Agent;
@@ -16,7 +17,7 @@ impl State {
     /// Returns when the incident will auto-resolve if nothing changes. Its timer may fire earlier, and is then postponed.
     pub fn auto_resolve_time(&self, incident: &Incident) -> Option<Timestamp> {
         let timer = incident.auto_resolve_at?;
-        if !self.has_format_8() {
+        if !self.has_format_8() || mutants::is(Mutant::AutoResolveCountsHold) {
             return Some(timer);
         }
         let counted_from = match &incident.hold {
