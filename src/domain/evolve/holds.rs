@@ -112,6 +112,9 @@ pub(super) fn update_window_holds(
     let ongoing = window.filter(|window| window.is_running(at)).filter(has_same_scope);
     let new_end = |number: &IncidentNumber| {
         let incident = state.incidents.get(number)?;
+        if !incident.merged.is_empty() && state.has_format_8() {
+            return Some((*number, shortened_merged_hold(state, incident, old?, ongoing, at)?));
+        }
         let hold = incident.hold.as_ref().filter(|hold| hold.reason == HoldReason::Maintenance(id))?;
         let covering = ongoing.filter(|window| !state.is_exempt_from_window(window, incident.service));
         let until = covering.map_or(at, |window| window.end);
@@ -125,6 +128,29 @@ pub(super) fn update_window_holds(
             }
         });
     }
+}
+
+/// Returns when the hold of a merge target must end, if a window was cut short for any of its services.
+///
+/// A hold names one reason, but the merged alerts may each have their own. Extending a window therefore never extends
+/// this hold. When the hold ends, the incident is held again if windows cover all of it.
+fn shortened_merged_hold(
+    state: &State,
+    incident: &Incident,
+    old: &MaintenanceWindow,
+    ongoing: Option<&MaintenanceWindow>,
+    at: Timestamp,
+) -> Option<Timestamp> {
+    let hold = incident.hold.as_ref()?;
+    // A global window stops covering a service when its team becomes protected.
+    let is_held_globally = old.services.is_empty() && hold.reason == HoldReason::Maintenance(old.id);
+    let services = incident.scopes().map(|(service, _)| service);
+    let affected = services.filter(|service| is_held_globally || state.window_covers(old, *service));
+    let covered_until = |service| {
+        ongoing.filter(|window| state.window_covers(window, service)).map_or(at, |window| window.end)
+    };
+    let end = affected.map(covered_until).min()?;
+    (old.is_running(at) && end < old.end.min(hold.until?)).then_some(end)
 }
 
 pub(super) fn hold(state: &mut State, number: IncidentNumber, hold: &Hold, at: Timestamp) {

@@ -40,7 +40,9 @@ pub(super) fn recheck_for_repeat(
             (own_hold(draft, &service, event, evaluated), ReleaseReason::NotPaused)
         }
         HoldReason::Maintenance(_) => {
-            let Some(service) = draft.state.services.get(&incident.service) else { return };
+            // A merged alert follows the windows of the service that it came from.
+            let origin = incident.scopes().map(|(id, _)| id).find(|id| *id == evaluated.service.id);
+            let Some(service) = draft.state.services.get(&origin.unwrap_or(incident.service)) else { return };
             let fields = || evaluated.fields(event).clone();
             (hold::maintenance_hold(&draft.state, service, draft.now, fields), ReleaseReason::NotCovered)
         }

@@ -1,5 +1,7 @@
 //! Places and releases holds. A hold temporarily keeps an incident from paging.
 
+use std::collections::BTreeSet;
+
 use pd_base::time::Timestamp;
 
 use super::escalation;
@@ -146,10 +148,22 @@ pub(crate) fn recheck(draft: &mut Draft, number: IncidentNumber) {
     }
 }
 
-/// Returns a maintenance hold if every open alert is covered by a window, and `None` otherwise. The hold lasts
-/// until the first of those windows ends.
+/// Returns a maintenance hold if windows cover every open alert, and `None` otherwise. The hold lasts until the first
+/// of those windows ends.
 fn hold_for_open(state: &State, incident: &Incident, now: Timestamp) -> Option<Hold> {
-    let service = state.services.get(&incident.service)?;
+    /// An incident with more combinations of a service and an alert pages without being checked.
+    const CHECKS_MAX: usize = 10_000;
+    // A merged alert does not record which service it came from, so it must be covered on all of them.
+    let services: BTreeSet<_> = incident.scopes().map(|(service, _)| service).collect();
+    if services.len() * incident.alerts.len() > CHECKS_MAX {
+        return None;
+    }
+    let holds: Option<Vec<Hold>> =
+        services.iter().map(|id| hold_on_service(state, incident, state.services.get(id)?, now)).collect();
+    holds?.into_iter().min_by_key(|hold| hold.until)
+}
+
+fn hold_on_service(state: &State, incident: &Incident, service: &Service, now: Timestamp) -> Option<Hold> {
     let alerts: Vec<_> = incident.alerts.iter().filter(|alert| alert.is_open()).collect();
     if alerts.is_empty() {
         return maintenance_hold(state, service, now, || alert_fields(incident, None, service));

@@ -246,7 +246,7 @@ pub(crate) fn release_protected(draft: &mut Draft, before: &State) {
     for incident in state.held.iter().filter_map(|number| state.incidents.get(number)) {
         if let Some(Hold { reason: HoldReason::Maintenance(id), .. }) = incident.hold
             && let Some(window) = state.windows.get(&id)
-            && state.is_exempt_from_window(window, incident.service)
+            && incident.scopes().any(|(service, _)| state.is_exempt_from_window(window, service))
         {
             windows.insert(id, Arc::clone(window));
         }

@@ -5,6 +5,7 @@ mod auto_resolve;
 mod combinations;
 pub(crate) mod commands;
 mod major_incidents;
+mod merged_holds;
 mod responders;
 mod scenarios;
 mod undo;
