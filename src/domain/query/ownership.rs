@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 
 use pd_base::kind::Kind;
 
+use crate::access::Access;
 use crate::id::{
     CalendarId, HeartbeatId, IncidentNumber, MaintenanceWindowId, ObjectId, PolicyId, ServiceId, TeamId,
     UserId,
 };
 use crate::incident::Incident;
+use crate::query::access::authorization::Principal;
 use crate::service::Service;
 use crate::state::State;
 use crate::user::team::Team;
@@ -119,21 +121,12 @@ impl State {
         })
     }
 
-    /// Whether the service's new alerts may go to this incident. Once it has been handed to others, they could snooze
-    /// it, and with it every alert of a protected team that joins it.
+    /// Whether the service's new alerts may go to this incident. Non-members who may act on one incident must not
+    /// thereby silence every alert of a protected team that joins it.
     pub(crate) fn may_receive_alerts(&self, number: IncidentNumber, service: &Service) -> bool {
         let Some(incident) = self.incidents.get(&number) else { return false };
-        let is_handled_by = |team: &Team| {
-            let mut assignees = incident.assignments.iter().map(|assignment| assignment.user);
-            team.policies.contains(&incident.policy)
-                && (!incident.escalation.by_hand || assignees.any(|user| team.role_of(user).is_some()))
-        };
-        let follows_own_policy = incident.policy == service.escalation_policy && !incident.escalation.by_hand;
-        follows_own_policy
-            || self
-                .teams
-                .referrers(service.escalation_policy)
-                .all(|team| !team.is_protected() || is_handled_by(team))
+        let mut teams = self.teams.referrers(service.escalation_policy);
+        teams.all(|team| !team.is_protected() || is_handled_by(self, team, incident))
     }
 
     /// Whether whoever may edit `policy` may also influence these teams, because every protected one owns it.
@@ -141,4 +134,19 @@ impl State {
         let mut teams = teams.iter().filter_map(|id| self.teams.get(id));
         teams.all(|team| !team.is_protected() || team.policies.contains(&policy))
     }
+}
+
+/// Whether the incident follows the team's policy, and is in the hands of its members or of those on call for it.
+fn is_handled_by(state: &State, team: &Team, incident: &Incident) -> bool {
+    let assignees = || incident.assignments.iter().map(|assignment| assignment.user);
+    let is_member = |user| team.role_of(user).is_some();
+    let is_on_call = |user| !incident.escalation.by_hand && assignees().any(|assignee| assignee == user);
+    let mut acknowledgers =
+        incident.acknowledgements.iter().filter_map(|acknowledgement| acknowledgement.by.user());
+    let may_respond = |id| {
+        state.users.get(&id).is_some_and(|user| Principal::of_user(user).access_in(team) >= Access::Respond)
+    };
+    team.policies.contains(&incident.policy)
+        && (!incident.escalation.by_hand || assignees().any(is_member))
+        && acknowledgers.all(|user| is_member(user) || is_on_call(user) || may_respond(user))
 }

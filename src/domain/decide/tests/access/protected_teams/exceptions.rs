@@ -29,6 +29,15 @@ fn acknowledge() -> Operation {
     }])
 }
 
+fn ask_for_help(world: &World, name: &str) -> Operation {
+    Operation::RequestResponders {
+        incident: FIRST,
+        message: "help".into(),
+        users: vec![world.user(name)],
+        policies: Vec::new(),
+    }
+}
+
 fn assignees(world: &World) -> Vec<&str> {
     world.state.incidents[&FIRST].assignments.iter().map(|assignment| world.name(assignment.user)).collect()
 }
@@ -47,12 +56,7 @@ fn user_who_was_paged_can_act_even_after_the_incident_escalates() {
 fn user_who_is_asked_to_help_can_act() {
     let mut world = world(Observer);
     trigger(&mut world, key(), "disk");
-    let request = Operation::RequestResponders {
-        incident: FIRST,
-        message: "help".into(),
-        users: vec![world.user("mal")],
-        policies: Vec::new(),
-    };
+    let request = ask_for_help(&world, "mal");
     world.rejects(OUTSIDER, request.clone(), DENIED);
     world.accepts(Some("ann"), request);
     world.accepts(OUTSIDER, Operation::ReplyToRequest { incident: FIRST, joined: false });
@@ -139,6 +143,21 @@ fn new_alerts_join_a_manually_assigned_incident_only_if_a_member_has_it() {
 }
 
 #[test]
+fn new_alerts_join_an_acknowledged_incident_unless_an_outside_helper_acknowledged_it() {
+    for (responder, incidents) in [("ann", 1), ("dan", 1), ("mal", 2)] {
+        let mut world = world(Observer);
+        set_up(&mut world, "group", "time");
+        trigger(&mut world, key(), "disk");
+        world.wait_until(world.now.plus(Duration::from_mins(40)));
+        assert_eq!(assignees(&world), ["dan"]);
+        world.accepts(Some("ann"), ask_for_help(&world, "mal"));
+        world.accepts(Some(responder), acknowledge());
+        trigger(&mut world, key(), "memory");
+        assert_eq!(world.state.incidents.len(), incidents, "{responder}");
+    }
+}
+
+#[test]
 fn another_teams_auto_resolve_timeout_does_not_end_the_incident() {
     let mut world = world(Observer);
     let infra = service_id(&world, "infra");
@@ -205,15 +224,7 @@ fn another_teams_rules_still_apply_to_its_alert_after_reassignment() {
 
 #[test]
 fn another_teams_incident_is_not_protected_by_involving_a_member() {
-    let ann = world(Observer).user("ann");
-    let assign = IncidentChange { assignees: Some(vec![ann]), ..IncidentChange::of(FIRST) };
-    let ask = Operation::RequestResponders {
-        incident: FIRST,
-        message: "help".into(),
-        users: vec![ann],
-        policies: Vec::new(),
-    };
-    for involve_member in [Operation::UpdateIncidents(vec![assign]), ask] {
+    for is_assigned in [true, false] {
         let mut world = world(Observer);
         let change = ServiceChange {
             auto_resolve_timeout: Some(Some(Duration::from_mins(10))),
@@ -222,7 +233,13 @@ fn another_teams_incident_is_not_protected_by_involving_a_member() {
         let id = service_id(&world, "inbox");
         world.accepts(OUTSIDER, Operation::UpdateService { id, change: Box::new(change) });
         trigger(&mut world, key_of("inbox"), "disk");
-        world.accepts(OUTSIDER, involve_member);
+        if is_assigned {
+            let assign =
+                IncidentChange { assignees: Some(vec![world.user("ann")]), ..IncidentChange::of(FIRST) };
+            world.accepts(OUTSIDER, Operation::UpdateIncidents(vec![assign]));
+        } else {
+            world.accepts(OUTSIDER, ask_for_help(&world, "ann"));
+        }
         world.accepts(OUTSIDER, acknowledge());
         world.wait_until(hours(0, 1).end);
         assert!(!world.state.incidents[&FIRST].is_open());
