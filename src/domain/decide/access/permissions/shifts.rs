@@ -106,7 +106,12 @@ impl Caller<'_> {
     fn check_swap(&self, id: ScheduleId, overrides: &[NewOverride]) -> Result<(), Rejection> {
         self.check_schedule(id, |schedule, user| {
             let given: Vec<_> = overrides.iter().filter(|new| new.user != user).collect();
-            !given.is_empty() && given.iter().all(|new| self.is_own_shift(schedule, user, new))
+            // A swap takes a shift without asking. Covering one evening must not let a guest choose any other.
+            let mut layers =
+                schedule.layers.iter().filter(|layer| layer.end.is_none_or(|end| end > self.now));
+            layers.any(|layer| layer.users.contains(&user))
+                && !given.is_empty()
+                && given.iter().all(|new| self.is_own_shift(schedule, user, new))
         })
     }
 

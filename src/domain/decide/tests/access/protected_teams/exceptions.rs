@@ -199,6 +199,24 @@ fn shared_user_can_take_time_off_and_hand_over_their_own_shifts() {
 }
 
 #[test]
+fn non_member_can_swap_shifts_only_if_they_are_in_the_rotation() {
+    let mut world = world(Observer);
+    let schedule = world.schedule_id("primary");
+    let [ann, bob, mal] = ["ann", "bob", "mal"].map(|name| world.user(name));
+    let shift = |user, hour| {
+        let span = hours(hour, hour + 1);
+        NewOverride { user, start: span.start, end: span.end }
+    };
+    let swap = |user, own_hour| Operation::SwapShifts {
+        schedule,
+        overrides: [shift(ann, own_hour), shift(user, 12)],
+    };
+    world.accepts(Some("ann"), Operation::CreateOverride { schedule, new: shift(mal, 20) });
+    world.rejects(OUTSIDER, swap(mal, 20), DENIED);
+    world.accepts(Some("bob"), swap(bob, 30));
+}
+
+#[test]
 fn alert_source_on_another_teams_service_is_not_protected() {
     let mut world = world(Observer);
     let (service, id) = world.state.routing_keys[&key_of("inbox")];
