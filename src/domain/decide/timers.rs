@@ -69,7 +69,7 @@ fn auto_resolve(draft: &mut Draft, number: IncidentNumber) {
     // and resolving the incident would cancel its pages.
     let is_late = incident.hold.is_none()
         && incident.auto_resolve_at.is_some_and(|at| draft.now.since(at) > LATE_AFTER);
-    if is_late || incident.has_reached_nobody() {
+    if is_late || incident.has_reached_nobody() || incident.awaits_first_delivery(draft.now) {
         until = until.max(draft.now.plus(timeout));
     }
     if until > draft.now && draft.state.has_format_8() {

@@ -109,6 +109,16 @@ impl Incident {
         is_retrying || self.is_unreached()
     }
 
+    /// Whether no one has been reached yet, but a recent page is still being sent.
+    pub(crate) fn awaits_first_delivery(&self, now: Timestamp) -> bool {
+        /// By then, a page has been delivered or has failed, unless notification rules delay it on purpose.
+        const DELIVERY_TIME: Duration = Duration::from_mins(5);
+        self.needs_responder()
+            && now.since(self.last_tried_at()) < DELIVERY_TIME
+            && self.escalation.pages.iter().any(|page| page.state == PageState::Pending)
+            && !self.has_reached_someone()
+    }
+
     /// Returns the contact methods that are awaiting a delivery report. See [`ReportWait`].
     pub(crate) fn doubted_contact_methods(&self) -> &[ContactMethodId] {
         self.escalation.report_wait.as_ref().map_or(&[], |wait| &wait.contact_methods)

@@ -1,6 +1,8 @@
 //! Tests of incidents that reach no one: they are retried from level 1, at a bounded rate, until someone is
 //! reached.
 
+mod auto_resolve;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -288,26 +290,6 @@ fn undelivered_urgency_reminder_retriggers_acknowledged_incident() {
         let expected = if is_lost { (2, Status::Triggered) } else { (1, Status::Acknowledged) };
         assert_eq!((pd.delivered.len(), pd.first_incident().status.clone()), expected);
     }
-}
-
-#[test]
-fn auto_resolve_waits_until_someone_is_reached() {
-    let mut pd = Installation::with_outage(unavailable());
-    let timeout = Some(Some(Duration::from_mins(2)));
-    let change = Box::new(ServiceChange { auto_resolve_timeout: timeout, ..ServiceChange::default() });
-    pd.submit(Operation::UpdateService { id: pd.world.service, change });
-    pd.trigger(0..1);
-    pd.wait(560);
-    assert_eq!(pd.unreached(), 1);
-    pd.recover();
-    pd.wait(110);
-    assert_eq!(pd.delivered, ["ann"]);
-    assert!(
-        pd.first_incident().is_open(),
-        "the auto-resolve timeout should start only when the responder is reached"
-    );
-    pd.wait(40);
-    assert!(!pd.first_incident().is_open());
 }
 
 #[test]
