@@ -227,6 +227,18 @@ fn unprotected_team_hears_about_outside_changes_and_reads_its_audit_log() {
 }
 
 #[test]
+fn team_hears_when_another_teams_protection_locks_its_schedule() {
+    let office = office();
+    office.run(
+        "as mia pd policy level add platform schedule/payments; pd team set platform --default-role observer",
+    );
+    assert_contains_all(
+        &office.wait_for_email("pat", "changed team platform"),
+        &["that you share with platform"],
+    );
+}
+
+#[test]
 fn check_and_lists_show_the_global_rules_and_windows_that_reach_a_team() {
     let office = protected_office();
     office.run(DROP_CRITICAL);

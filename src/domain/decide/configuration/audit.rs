@@ -11,8 +11,9 @@ use crate::command::{Command, Operation};
 use crate::decide::draft::{Draft, Savepoint};
 use crate::event::rule::RuleScope;
 use crate::fact::Fact;
-use crate::id::{MaintenanceWindowId, ObjectId};
+use crate::id::{MaintenanceWindowId, ObjectId, TeamId};
 use crate::map_diff::changed_keys;
+use crate::object::Object;
 use crate::query::ownership::Teams;
 use crate::state::State;
 use crate::system::audit::{AuditAction, Change, Field, VALUE_CHARS_MAX};
@@ -59,11 +60,31 @@ pub(crate) fn record(draft: &mut Draft, before: &Savepoint, command: &Command) {
             teams.extend(subject.teams(state));
             is_global |= subject.is_global(state);
         }
+        if let Subject::Object(Kind::Team, id) = subject {
+            teams.extend(teams_affected_by_protection(old, &draft.state, id.into()));
+        }
         let teams = Vec::from_iter(teams);
         let change =
             Change { number, at, actor, made_by, action, kind, object, name, fields, teams, is_global };
         draft.emit(Fact::Audited(Box::new(change)));
     }
+}
+
+/// If the team's default role has changed, returns the teams that share its policies or what those policies page.
+fn teams_affected_by_protection(old: &State, new: &State, id: TeamId) -> Teams {
+    let mut teams = Teams::new();
+    let old_role = old.teams.get(&id).map(|team| team.default_role).unwrap_or_default();
+    let Some(team) = new.teams.get(&id).filter(|team| team.default_role != old_role) else { return teams };
+    let policies = team.policies.iter().filter_map(|id| new.policies.get(id));
+    for object in policies.flat_map(|policy| policy.references()).chain(team.references()) {
+        let kinds = [Kind::Policy, Kind::Schedule, Kind::TeamChannel, Kind::Team];
+        if let Some(kind) = kinds.into_iter().find(|kind| new.object(*kind, object).is_some())
+            && team.parent != Some(object.into())
+        {
+            teams.extend(new.affected_teams(kind, object));
+        }
+    }
+    teams
 }
 
 fn changed_subjects(old: &State, new: &State) -> Vec<Subject> {

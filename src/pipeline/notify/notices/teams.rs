@@ -23,6 +23,15 @@ impl Writer<'_> {
         let what =
             change.map_or("someone changed its configuration".to_owned(), |change| self.summarize(change));
         let mut lines = change.map(|change| self.change_details(change)).unwrap_or_default();
+        if let Some(change) = change
+            && change.object != Some(outside.team.object_id())
+            && change.fields.iter().any(|field| &*field.name == "default_role")
+        {
+            lines.push(format!(
+                "This affects who may change the schedules, policies and channels that you share with {}.",
+                change.name
+            ));
+        }
         if outside.more > 0 {
             lines.push(format!("They also made {}.", count_of(outside.more, "other change")));
         }
