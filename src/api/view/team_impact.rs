@@ -22,7 +22,11 @@ const OBJECTS_MAX: usize = 20;
 /// Returns one line per effect.
 pub(crate) fn describe(before: &State, after: &State, now: Timestamp) -> Vec<String> {
     let objects = after.changed_objects(before).map(|(kind, id)| match kind {
-        Kind::Team => protection(before, after, id.into(), now),
+        Kind::Team => {
+            let mut lines = protection(before, after, id.into(), now);
+            lines.extend(lost_last_manager(before, after, id.into()));
+            lines
+        }
         Kind::Policy => newly_shared(before, after, id.into()),
         Kind::Schedule => Vec::from_iter(shared_rotation(before, after, id)),
         Kind::Window => window_scope(after, id.into(), now),
@@ -112,6 +116,22 @@ fn protection(before: &State, after: &State, id: TeamId, now: Timestamp) -> Vec<
     let mut lines: Vec<_> = lines.iter().map(|line| format!("team {}: {line}", new.name)).collect();
     lines.extend(new.policies.iter().flat_map(|policy| newly_shared(before, after, *policy)));
     lines
+}
+
+fn lost_last_manager(before: &State, after: &State, id: TeamId) -> Option<String> {
+    let has_manager = |state: &State, team: &Team| {
+        team.members.iter().any(|member| {
+            let principal = state.users.get(&member.user).map(|user| Principal::of_user(user));
+            principal.is_some_and(|principal| {
+                principal.access_as(Some(member.role), team.default_role) > Access::Respond
+            })
+        })
+    };
+    let new = after.teams.get(&id).filter(|team| team.is_protected())?;
+    let is_lost = has_manager(before, before.teams.get(&id)?) && !has_manager(after, new);
+    is_lost.then(|| {
+        format!("team {}: no manager is left, so only admins can change its configuration", new.name)
+    })
 }
 
 fn permission_changes(state: &State, old: Option<&Team>, new: &Team) -> Vec<String> {

@@ -239,6 +239,12 @@ fn team_hears_when_another_teams_protection_locks_its_schedule() {
 }
 
 #[test]
+fn demoting_the_last_manager_of_a_protected_team_warns() {
+    let plan = protected_office().run("as pat pd team set payments --add pat --role responder --dry-run");
+    assert_contains_all(&plan, &["team payments: no manager is left"]);
+}
+
+#[test]
 fn check_and_lists_show_the_global_rules_and_windows_that_reach_a_team() {
     let office = protected_office();
     office.run(DROP_CRITICAL);
