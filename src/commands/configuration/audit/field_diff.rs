@@ -212,6 +212,8 @@ impl Comparison<'_> {
         for (name, part) in parts.iter().filter(|(name, _)| !HIDDEN_FIELDS.contains(&name.as_str())) {
             let label = name.replace('_', " ");
             match part {
+                // An enum variant without a value, such as grouping by time without a limit.
+                Value::Null if parts.len() == 1 => shown.push(label),
                 Value::Null | Value::Bool(false) => {}
                 Value::Array(items) if items.is_empty() => {}
                 Value::Bool(true) => shown.push(label),
@@ -309,6 +311,7 @@ mod tests {
         };
         check(Some(json!("a")), Some(json!("b")), &["it: a -> b"]);
         check(None, Some(json!("b")), &["it: none -> b"]);
+        check(None, Some(json!({"time": null})), &["it: none -> time"]);
         check(Some(json!(["a", "b"])), Some(json!([])), &["it: a, b -> none"]);
         let rule =
             |secs: u64, user: &str| json!({"delay": {"secs": secs, "nanos": 0}, "targets": [{"user": user}]});
