@@ -9,10 +9,11 @@ use crate::id::{
     CalendarId, HeartbeatId, IncidentNumber, MaintenanceWindowId, ObjectId, PolicyId, ServiceId, TeamId,
     UserId,
 };
-use crate::incident::Incident;
+use crate::incident::{Incident, LogEntryKind};
 use crate::query::access::authorization::Principal;
 use crate::service::Service;
 use crate::state::State;
+use crate::user::Urgency;
 use crate::user::team::Team;
 
 pub type Teams = BTreeSet<TeamId>;
@@ -141,12 +142,26 @@ fn is_handled_by(state: &State, team: &Team, incident: &Incident) -> bool {
     let assignees = || incident.assignments.iter().map(|assignment| assignment.user);
     let is_member = |user| team.role_of(user).is_some();
     let is_on_call = |user| !incident.escalation.by_hand && assignees().any(|assignee| assignee == user);
-    let mut acknowledgers =
-        incident.acknowledgements.iter().filter_map(|acknowledgement| acknowledgement.by.user());
     let may_respond = |id| {
         state.users.get(&id).is_some_and(|user| Principal::of_user(user).access_in(team) >= Access::Respond)
     };
     team.policies.contains(&incident.policy)
         && (!incident.escalation.by_hand || assignees().any(is_member))
-        && acknowledgers.all(|user| is_member(user) || is_on_call(user) || may_respond(user))
+        && silenced_by(incident).all(|user| is_member(user) || is_on_call(user) || may_respond(user))
+}
+
+/// Returns the users whose actions keep the incident from paging as its policy says.
+fn silenced_by(incident: &Incident) -> impl Iterator<Item = UserId> {
+    let latest = |is_kind: fn(&LogEntryKind) -> bool| {
+        incident.timeline.iter().rev().find(|entry| is_kind(&entry.what)).map(|entry| entry.agent)
+    };
+    let mut agents: Vec<_> =
+        incident.acknowledgements.iter().map(|acknowledgement| acknowledgement.by).collect();
+    if incident.urgency == Urgency::Low {
+        agents.extend(latest(|kind| matches!(kind, LogEntryKind::UrgencyChanged { .. })));
+    }
+    if incident.escalation.by_hand {
+        agents.extend(latest(|kind| matches!(kind, LogEntryKind::Assigned { .. })));
+    }
+    agents.into_iter().filter_map(|agent| agent.user())
 }

@@ -14,9 +14,9 @@ use crate::id::{IncidentNumber, IntegrationId};
 use crate::on_call::policy::Target;
 use crate::on_call::schedule::changes::{NewOverride, ScheduleChange};
 use crate::service::maintenance::WindowChange;
-use crate::user::Role;
 use crate::user::team::TeamChange;
 use crate::user::team::TeamRole::{Manager, Observer};
+use crate::user::{Role, Urgency};
 
 const DENIED: &str = "in the protected team `payments`, and you are not a member; ask ann or an admin";
 const FIRST: IncidentNumber = IncidentNumber::new(1);
@@ -154,6 +154,38 @@ fn new_alerts_join_an_acknowledged_incident_unless_an_outside_helper_acknowledge
         world.accepts(Some(responder), acknowledge());
         trigger(&mut world, key(), "memory");
         assert_eq!(world.state.incidents.len(), incidents, "{responder}");
+    }
+}
+
+#[test]
+fn outside_helpers_changes_do_not_apply_to_later_alerts() {
+    for (action, dedup_key) in [("lower", "memory"), ("lower and resolve", "disk"), ("assign", "memory")] {
+        for (responder, incidents) in [("ann", 1), ("mal", 2)] {
+            let mut world = world(Observer);
+            set_up(&mut world, "group", "time");
+            let reopen = ServiceChange {
+                reopen_within: Some(Some(Duration::from_mins(10))),
+                ..ServiceChange::default()
+            };
+            world.accepts(None, Operation::UpdateService { id: world.service, change: Box::new(reopen) });
+            trigger(&mut world, key(), "disk");
+            world.accepts(Some("ann"), ask_for_help(&world, "mal"));
+            let mut change = IncidentChange::of(FIRST);
+            if action == "assign" {
+                change.assignees = Some(vec![world.user("ann")]);
+            } else {
+                change.urgency = Some(Urgency::Low);
+            }
+            world.accepts(Some(responder), Operation::UpdateIncidents(vec![change]));
+            if action == "lower and resolve" {
+                let resolve =
+                    IncidentChange { status: Some(StatusChange::Resolved), ..IncidentChange::of(FIRST) };
+                world.accepts(Some(responder), Operation::UpdateIncidents(vec![resolve]));
+            }
+            world.wait_until(world.now.plus(Duration::from_mins(1)));
+            trigger(&mut world, key(), dedup_key);
+            assert_eq!(world.state.incidents.len(), incidents, "{responder}: {action}");
+        }
     }
 }
 
