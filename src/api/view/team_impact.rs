@@ -7,7 +7,7 @@ use pd_base::kind::Kind;
 use pd_base::text::some_of;
 use pd_base::time::Timestamp;
 use pd_domain::access::Access;
-use pd_domain::event::rule::Rule;
+use pd_domain::event::rule::{Rule, RuleScope};
 use pd_domain::id::{MaintenanceWindowId, ObjectId, PolicyId, ScheduleId, ServiceId, TeamId};
 use pd_domain::object::Object;
 use pd_domain::query::access::authorization::Principal;
@@ -64,9 +64,24 @@ fn moved_services(before: &State, after: &State, now: Timestamp) -> Vec<String> 
     }
     if !protected.is_empty() {
         lines.extend(side_effects(before, after, &protected, &names(&protected), now));
+        lines.extend(inherited_rules(after, &protected));
         lines.extend(incidents_left_behind(after, &protected));
     }
     lines
+}
+
+/// Names the services' own rules that affect paging, because the new team did not write them.
+fn inherited_rules(state: &State, services: &[ServiceId]) -> Option<String> {
+    let mut found = Vec::new();
+    for service in services.iter().filter_map(|id| state.services.get(id)) {
+        let Some(rules) = state.rules.get(&RuleScope::Service(service.id)) else { continue };
+        for rule in rules.iter().filter(|rule| rule.is_active()) {
+            if let Some(verb) = paging_effect(rule) {
+                found.push(format!("`{}` can {verb} the alerts of {}", rule.name, service.name));
+            }
+        }
+    }
+    (!found.is_empty()).then(|| format!("service rules stay in place: {}", some_of(found, NAMES_MAX)))
 }
 
 /// `services` must be sorted.

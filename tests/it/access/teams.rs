@@ -164,11 +164,13 @@ fn moving_a_service_into_a_protected_team_names_what_changes_and_what_stays() {
     office.run(
         "pd rule add urgent --severity critical; pd maintenance create patch --service network --for 1d",
     );
+    office.run("pd rule add mute --service network --if \"source == 'lab'\" --drop");
     assert_contains_all(
         &office.run("pd service set network --policy payments"),
         &[
             "global rule `urgent` no longer applies to network",
             "maintenance window `patch` still holds the alerts of network",
+            "`mute` can drop the alerts of network",
             "move #1 with `pd assign --policy`",
         ],
     );
