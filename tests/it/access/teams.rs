@@ -241,6 +241,17 @@ fn team_hears_when_another_teams_protection_locks_its_schedule() {
 }
 
 #[test]
+fn denial_for_a_shared_schedule_names_only_people_who_can_change_it() {
+    let office = protected_office();
+    office
+        .run("pd policy level add platform schedule/payments; pd team set platform --default-role observer");
+    for user in ["pat", "mia"] {
+        let denial = office.run(&format!("! as {user} pd schedule layer set payments --add mia"));
+        assert_contains_all(&denial, &["ask an admin ("]);
+    }
+}
+
+#[test]
 fn demoting_the_last_manager_of_a_protected_team_warns() {
     let plan = protected_office().run("as pat pd team set payments --add pat --role responder --dry-run");
     assert_contains_all(&plan, &["team payments: no manager is left"]);

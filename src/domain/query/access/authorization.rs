@@ -168,6 +168,16 @@ impl Denial {
 
     /// Explains the denial, and names the people who can help. `action` completes "you cannot …".
     pub fn explain(self, state: &State, action: &str) -> String {
+        self.explain_shared(state, action, |_| true)
+    }
+
+    /// Explains the denial of a change that other teams must allow as well. Only people who pass `can_help` are named.
+    pub(crate) fn explain_shared(
+        self,
+        state: &State,
+        action: &str,
+        can_help: impl Fn(Principal) -> bool,
+    ) -> String {
         let role = self.needed.role_name();
         let team = self.team.and_then(|id| state.teams.get(&id));
         let reason = match team {
@@ -187,10 +197,13 @@ impl Denial {
                 format!("this needs the {role} role in the protected team `{}`, and {standing}", team.name)
             }
         };
-        format!("you cannot {action}: {reason}; ask {}", self.helpers(state, team.map(|team| &**team)))
+        format!(
+            "you cannot {action}: {reason}; ask {}",
+            self.helpers(state, team.map(|team| &**team), can_help)
+        )
     }
 
-    fn helpers(self, state: &State, team: Option<&Team>) -> String {
+    fn helpers(self, state: &State, team: Option<&Team>, can_help: impl Fn(Principal) -> bool) -> String {
         let mut names = Vec::new();
         if let Some(team) = team {
             let mut members = team.members.clone();
@@ -198,6 +211,7 @@ impl Denial {
             for member in members.iter().filter(|member| Some(member.user) != self.principal.user) {
                 if let Some(user) = state.users.get(&member.user)
                     && Principal::of_user(user).access_as(Some(member.role), team.default_role) >= self.needed
+                    && can_help(Principal::of_user(user))
                 {
                     names.push(&*user.name);
                 }

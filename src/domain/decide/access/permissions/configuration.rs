@@ -137,8 +137,13 @@ impl Comparison<'_> {
         }
         let action = self.action(verb, kind, id);
         // Using another team's object gives a protected team a veto, but no permission to change it.
-        self.require(Configure, &self.old.owners(kind, id), &action)?;
-        self.require(Configure, &self.old.affected_teams(kind, id), &action)
+        let groups = [self.old.owners(kind, id), self.old.affected_teams(kind, id)];
+        let check =
+            |principal| groups.iter().try_for_each(|teams| authorize(self.old, principal, Configure, teams));
+        check(self.principal).map_err(|denial| {
+            let reason = denial.explain_shared(self.old, &action, |helper| check(helper).is_ok());
+            Rejection::Denied { reason: reason.into() }
+        })
     }
 
     fn check_team(&self, id: TeamId) -> Result<(), Rejection> {
