@@ -148,7 +148,7 @@ fn stall_stage(database: &Server, journal: &str) {
         "CREATE FUNCTION {schema}.stall() RETURNS trigger LANGUAGE plpgsql
              AS 'BEGIN PERFORM pg_sleep(600); RETURN NEW; END';
          CREATE TRIGGER stall BEFORE UPDATE OF next ON {schema}.journal FOR EACH ROW
-             WHEN (NEW.name = '{journal}' AND pg_postmaster_start_time() = '{started_at}')
+             WHEN (NEW.name LIKE '%:{journal}' AND pg_postmaster_start_time() = '{started_at}')
              EXECUTE FUNCTION {schema}.stall()"
     ));
 }
