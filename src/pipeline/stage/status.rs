@@ -35,6 +35,8 @@ pub struct Status {
     pub start_blocker: Option<String>,
     /// Why the stage is currently unable to continue.
     pub blocked: Option<String>,
+    /// Whether an append has failed, and is being retried.
+    pub is_append_failing: bool,
     /// Why due work keeps failing, even in the smallest possible step.
     pub stuck: Option<String>,
     /// Whether the stage has stopped permanently and needs an operator.

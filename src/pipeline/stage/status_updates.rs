@@ -27,7 +27,8 @@ impl<S: Stage> Loop<S> {
                 tracing::warn!(stage = %self.journal, error = text, "cannot append to the journal; retrying");
                 status.blocked = Some(text);
             }
-            error_changed || oldest_changed
+            let was_failing = std::mem::replace(&mut status.is_append_failing, true);
+            error_changed || oldest_changed || !was_failing
         });
     }
 
@@ -35,7 +36,11 @@ impl<S: Stage> Loop<S> {
     /// the slot.
     pub(super) fn note_append_responded(&mut self) {
         let reads_succeed = !self.following.read_failed;
-        self.publishers.status.send_if_modified(|status| reads_succeed && status.blocked.take().is_some());
+        self.publishers.status.send_if_modified(|status| {
+            let was_failing = std::mem::take(&mut status.is_append_failing);
+            let is_unblocked = reads_succeed && status.blocked.take().is_some();
+            was_failing || is_unblocked
+        });
     }
 
     pub(super) fn note_stuck(&mut self, reason: Option<String>) {

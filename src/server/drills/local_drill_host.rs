@@ -240,9 +240,9 @@ impl DrillHost for LocalDrillHost {
         let process = self.sources.process_status();
         let backlog_seconds =
             process.stages.iter().map(|stage| stage.oldest_undone_seconds).fold(0.0, f64::max);
-        let failing = match (state.account.is_none(), self.sources.load.appends.failing()) {
+        let failing = match (state.account.is_none(), self.sources.load.failing_store()) {
             (true, _) => Some("the server is still loading its data".to_owned()),
-            (_, Some((store, _))) => Some(format!("writes to the {store} store are failing")),
+            (_, Some(store)) => Some(format!("writes to the {store} store are failing")),
             _ => process
                 .health
                 .why_not

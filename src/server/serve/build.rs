@@ -102,7 +102,9 @@ impl Server {
             Writers::start(&deps, limits, &loops, &faults);
         disk_space::watch_intake(&stores.kind, config, &env, publish_closed);
         disk_space::watch_resource_health(config, &options.data, &env, resource_health.clone());
-        let load = Load::measure(appends, event_admission, Arc::clone(&env.clock), env.shutdown.clone());
+        let statuses = [("incidents", incidents.status.clone()), ("notify", notify.status.clone())];
+        let load =
+            Load::measure(appends, statuses, event_admission, Arc::clone(&env.clock), env.shutdown.clone());
         let (work, heartbeat, job_statuses) =
             background::background_jobs(config, &env, &stores, &incidents, &notify, (&load, options.pace()));
         let pipeline = Pipeline { stages: tasks, jobs: Box::pin(work), intake, intake_deps: deps, links };

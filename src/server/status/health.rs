@@ -120,7 +120,7 @@ impl StatusSources {
 
     /// Why the store is not accepting events, even if the outage buffer still accepts them.
     pub(super) fn store_intake_outage(&self) -> Option<String> {
-        let failing_since = self.load.appends.failing_since("doors");
+        let failing_since = self.load.appends.intake_failing_since();
         let is_failing = failing_since.is_some_and(|since| self.clock.monotonic() >= since + GRACE);
         self.intake_blocker()
             .or_else(|| self.lost_quorum("doors"))
@@ -212,8 +212,8 @@ impl StatusSources {
         if known.is_some() {
             return known;
         }
-        let fallback = match self.load.appends.failing() {
-            Some((store, _)) => format!("writes to the {store} store are failing"),
+        let fallback = match self.load.failing_store() {
+            Some(store) => format!("writes to the {store} store are failing"),
             None if self.is_out_of_sync() => "the database is not responding".to_owned(),
             None => return None,
         };

@@ -207,12 +207,8 @@ impl LocalMonitorHost {
 impl MonitorHost for LocalMonitorHost {
     fn health(&self) -> HealthSample {
         let now = self.sources.clock.now();
-        let monotonic = self.sources.clock.monotonic();
         let age = |stage: &'static str, oldest: Option<Timestamp>| {
-            let pending_for = oldest.map_or(Duration::ZERO, |at| now.since(at));
-            // If a stage's appends are failing, its work has been pending at least since the failures began.
-            let failing = self.sources.load.appends.failing_since(stage);
-            (stage, pending_for.max(failing.map_or(Duration::ZERO, |since| monotonic.saturating_sub(since))))
+            (stage, oldest.map_or(Duration::ZERO, |at| now.since(at)))
         };
         // Consider only backlogs of pages to users. A slow subscription does not delay any page, so it is not worth
         // waking anyone for.

@@ -86,18 +86,9 @@ impl AppendTimings {
         latencies.max_by(|a, b| slowness(a).total_cmp(&slowness(b))).unwrap_or_default()
     }
 
-    /// Returns the store whose appends have been failing the longest, and the monotonic time when they started
-    /// failing.
-    pub(crate) fn failing(&self) -> Option<(&'static str, Duration)> {
-        let stores = self.stores();
-        let failing = stores.iter().filter_map(|(name, latency)| Some((*name, latency.failing_since()?)));
-        failing.min_by_key(|(_, since)| *since)
-    }
-
-    /// Returns the monotonic time when appends to this store started failing, or `None` if they are not known to be
-    /// failing.
-    pub(crate) fn failing_since(&self, name: &str) -> Option<Duration> {
-        self.stores().get(name)?.failing_since()
+    /// Returns the monotonic time when appends to the intakes started failing, if the latest one failed.
+    pub(crate) fn intake_failing_since(&self) -> Option<Duration> {
+        self.stores().get("doors")?.failing_since()
     }
 
     fn record(&self, name: &'static str, started: Duration, ok: bool) {

@@ -141,6 +141,12 @@ impl Scenario {
         self.restored_at = now();
         self.servers.connect_peer_links();
         self.run_until("every server has recovered", |this| this.servers.rigs.iter().all(has_recovered));
+        if !self.violations.is_empty() {
+            // The logs do not show why a server is unhealthy.
+            let health =
+                self.servers.rigs.iter().map(|rig| format!("{}/health: {}", rig.url(), rig.get("/health")));
+            self.violations.extend(health);
+        }
         self.recovered_at = now();
         // While these alerts escalate, any timer that recovery wrongly restarted also fires.
         for _ in ACTIONS {

@@ -8,6 +8,8 @@ use pd_kit::postgres::{Server, shared};
 use pd_kit::rig::Rig;
 use pd_kit::rig::http::Connection;
 use pd_kit::rig::paging::{entries, incident, open_and_page, user};
+use pd_wire::buffer::Mode;
+use rustix::process::Signal;
 
 use super::{BUFFER, Setup, is_saved_in_plain_text, stall_stage};
 use crate::outages::join;
@@ -57,6 +59,48 @@ fn sms_replies_count_through_a_server_that_is_cut_off_alone() {
         assert_eq!(entries(cut_off, *number, "acknowledge").len(), 1, "{name}");
         assert_eq!(twilio.sent_to(phone).len(), 1, "{name}");
     }
+}
+
+#[test]
+fn server_is_ready_again_after_retrying_an_append_through_a_peer() {
+    let database = Server::start();
+    let link = Front::start();
+    let mut servers = Servers::on_postgres(&database, &link);
+    servers.start("");
+    let [cut_off, healthy, _] = &servers.rigs;
+    let stalled_appends = "FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
+    stall_stage(&database, "incidents");
+    assert_eq!(cut_off.trigger("db1").status, 202);
+    cut_off.wait_until("an append is in progress", TIMEOUT, || {
+        database.sql(&format!("SELECT count(*) {stalled_appends}")) != "0"
+    });
+
+    link.cut();
+    let schema = database.sql("SELECT schemaname FROM pg_tables WHERE tablename = 'journal'");
+    database.sql(&format!(
+        "CREATE OR REPLACE FUNCTION {schema}.stall() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END'"
+    ));
+    // Pause the server, so that another one takes over before it can retry.
+    cut_off.wait_until("the server has lost the database", TIMEOUT, || {
+        cut_off.output().contains("disconnecting from the database primary")
+    });
+    cut_off.signal(Signal::STOP);
+    healthy.wait_until("another server opens the incident", TIMEOUT, || {
+        database.sql(&format!("SELECT pg_terminate_backend(pid) {stalled_appends}"));
+        String::from_utf8_lossy(&healthy.pd(&["list"]).stdout).contains("disk of db1")
+    });
+    cut_off.signal(Signal::CONT);
+    cut_off.wait_until("the server works through a peer", TIMEOUT, || {
+        buffer_status(cut_off).is_some_and(|buffer| buffer.mode == Mode::Relayed)
+    });
+    // Let the others take over the timers as well, so that the server has nothing left to append.
+    cut_off.signal(Signal::STOP);
+    healthy.ok(&["snooze", "db1", "--for", "1s"]);
+    healthy.wait_until("the snooze ends", TIMEOUT, || triggered(healthy).contains("db1"));
+    cut_off.signal(Signal::CONT);
+
+    link.forward_to(&database.origin());
+    wait_for_recovery(cut_off);
 }
 
 #[test]
