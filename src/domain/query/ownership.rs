@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use pd_base::kind::Kind;
 
 use crate::access::Access;
+use crate::access::actor::Agent;
 use crate::id::{
     CalendarId, HeartbeatId, IncidentNumber, MaintenanceWindowId, ObjectId, PolicyId, ServiceId, TeamId,
     UserId,
@@ -145,23 +146,37 @@ fn is_handled_by(state: &State, team: &Team, incident: &Incident) -> bool {
     let may_respond = |id| {
         state.users.get(&id).is_some_and(|user| Principal::of_user(user).access_in(team) >= Access::Respond)
     };
+    // When in doubt, page.
+    let Some(silencers) = silenced_by(incident) else { return false };
     team.policies.contains(&incident.policy)
         && (!incident.escalation.by_hand || assignees().any(is_member))
-        && silenced_by(incident).all(|user| is_member(user) || is_on_call(user) || may_respond(user))
+        && silencers.into_iter().all(|user| is_member(user) || is_on_call(user) || may_respond(user))
 }
 
-/// Returns the users whose actions keep the incident from paging as its policy says.
-fn silenced_by(incident: &Incident) -> impl Iterator<Item = UserId> {
-    let latest = |is_kind: fn(&LogEntryKind) -> bool| {
-        incident.timeline.iter().rev().find(|entry| is_kind(&entry.what)).map(|entry| entry.agent)
-    };
+/// Returns the users whose actions keep the incident from paging as its policy says, or `None` if such an action may
+/// have been trimmed from the timeline.
+fn silenced_by(incident: &Incident) -> Option<Vec<UserId>> {
     let mut agents: Vec<_> =
         incident.acknowledgements.iter().map(|acknowledgement| acknowledgement.by).collect();
     if incident.urgency == Urgency::Low {
-        agents.extend(latest(|kind| matches!(kind, LogEntryKind::UrgencyChanged { .. })));
+        agents.push(last_set_by(incident, |kind| matches!(kind, LogEntryKind::UrgencyChanged { .. }))?);
     }
     if incident.escalation.by_hand {
-        agents.extend(latest(|kind| matches!(kind, LogEntryKind::Assigned { .. })));
+        agents.push(last_set_by(incident, |kind| matches!(kind, LogEntryKind::Assigned { .. }))?);
     }
-    agents.into_iter().filter_map(|agent| agent.user())
+    Some(agents.into_iter().filter_map(Agent::user).collect())
+}
+
+/// Returns who made the latest change of this kind, or the service if there was none. Returns `None` if the timeline
+/// no longer shows that.
+fn last_set_by(incident: &Incident, is_change: fn(&LogEntryKind) -> bool) -> Option<Agent> {
+    for entry in incident.timeline.iter().rev() {
+        if is_change(&entry.what) {
+            return Some(entry.agent);
+        }
+        if matches!(entry.what, LogEntryKind::Omitted { .. }) {
+            return None;
+        }
+    }
+    Some(Agent::Service(incident.service))
 }

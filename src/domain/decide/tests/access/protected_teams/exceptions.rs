@@ -6,10 +6,12 @@ use super::{OUTSIDER, levels, outsider, set_default_role, trigger, update_team, 
 use crate::command::{
     IncidentChange, NewIncident, Operation, PolicyChange, ServiceChange, StatusChange, UserChange,
 };
+use crate::decide::decide;
 use crate::decide::tests::script_steps::{key_of, rule, service_id, set_up};
 use crate::decide::tests::world::{World, hours, key};
 use crate::event::expression::Condition;
 use crate::event::rule::{Rule, RuleScope};
+use crate::evolve::TIMELINE_MAX;
 use crate::id::{IncidentNumber, IntegrationId};
 use crate::on_call::policy::Target;
 use crate::on_call::schedule::changes::{NewOverride, ScheduleChange};
@@ -157,6 +159,16 @@ fn new_alerts_join_an_acknowledged_incident_unless_an_outside_helper_acknowledge
     }
 }
 
+fn lower_or_assign(world: &World, action: &str) -> Operation {
+    let mut change = IncidentChange::of(FIRST);
+    if action == "assign" {
+        change.assignees = Some(vec![world.user("ann")]);
+    } else {
+        change.urgency = Some(Urgency::Low);
+    }
+    Operation::UpdateIncidents(vec![change])
+}
+
 #[test]
 fn outside_helpers_changes_do_not_apply_to_later_alerts() {
     for (action, dedup_key) in [("lower", "memory"), ("lower and resolve", "disk"), ("assign", "memory")] {
@@ -170,13 +182,7 @@ fn outside_helpers_changes_do_not_apply_to_later_alerts() {
             world.accepts(None, Operation::UpdateService { id: world.service, change: Box::new(reopen) });
             trigger(&mut world, key(), "disk");
             world.accepts(Some("ann"), ask_for_help(&world, "mal"));
-            let mut change = IncidentChange::of(FIRST);
-            if action == "assign" {
-                change.assignees = Some(vec![world.user("ann")]);
-            } else {
-                change.urgency = Some(Urgency::Low);
-            }
-            world.accepts(Some(responder), Operation::UpdateIncidents(vec![change]));
+            world.accepts(Some(responder), lower_or_assign(&world, action));
             if action == "lower and resolve" {
                 let resolve =
                     IncidentChange { status: Some(StatusChange::Resolved), ..IncidentChange::of(FIRST) };
@@ -186,6 +192,34 @@ fn outside_helpers_changes_do_not_apply_to_later_alerts() {
             trigger(&mut world, key(), dedup_key);
             assert_eq!(world.state.incidents.len(), incidents, "{responder}: {action}");
         }
+    }
+}
+
+#[test]
+fn helpers_change_does_not_apply_to_later_alerts_after_the_timeline_is_trimmed() {
+    let add_entries = |world: &mut World, count: usize| {
+        for index in 0..count {
+            let rename =
+                IncidentChange { title: Some(index.to_string().into()), ..IncidentChange::of(FIRST) };
+            let input = world.command(Some("ann"), Operation::UpdateIncidents(vec![rename]));
+            world.state = decide(&world.state, &[input], world.now).state;
+        }
+    };
+    for action in ["lower", "assign"] {
+        let mut world = world(Observer);
+        set_up(&mut world, "group", "time");
+        trigger(&mut world, key(), "disk");
+        world.accepts(Some("ann"), ask_for_help(&world, "mal"));
+        add_entries(&mut world, TIMELINE_MAX / 4);
+        world.accepts(OUTSIDER, lower_or_assign(&world, action));
+        add_entries(&mut world, TIMELINE_MAX);
+        assert!(world.state.incidents[&FIRST].log_entries_total() as usize > TIMELINE_MAX);
+        trigger(&mut world, key(), "memory");
+        assert_eq!(
+            world.state.incidents.get(&SECOND).map(|new| new.urgency),
+            Some(Urgency::High),
+            "{action}"
+        );
     }
 }
 
