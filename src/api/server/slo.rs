@@ -16,6 +16,7 @@ use pd_wire::rest::report::{Miss, Promise};
 use crate::incidents::history;
 use crate::rest::context::RequestContext;
 use crate::rest::error::ApiResult;
+use crate::rest::listing::TeamFilter;
 use crate::routes::Routes;
 use crate::view::View;
 use crate::view::timeline_text::channel_name;
@@ -38,7 +39,7 @@ async fn report(cx: RequestContext) -> ApiResult<One<Promise>> {
     let mut misses: Vec<Miss> = merge_outages(&served.disruptions).iter().map(disruption_miss).collect();
     let mut in_time = 0;
     let mut missed = 0;
-    let mut incidents = history::incidents(&cx, range).await?;
+    let mut incidents = history::team_incidents(&cx, range).await?;
     while let Some(found) = incidents.try_next().await? {
         match first_page(&latest, found.incident(), now) {
             FirstPage::NotRequired | FirstPage::Pending => {}
@@ -53,6 +54,11 @@ async fn report(cx: RequestContext) -> ApiResult<One<Promise>> {
     }
     misses.sort_by(|a, b| a.at.cmp(&b.at));
     let mut notes = Vec::new();
+    if TeamFilter::parse(&cx.query, &cx.state)?.is_set() || !history::services(&cx)?.is_empty() {
+        notes.push(
+            "only first pages are filtered; the other figures are for the whole installation".to_owned(),
+        );
+    }
     match latest.ledger.covered {
         None => notes.push("event counts and downtime are only recorded after `pd store upgrade`".to_owned()),
         Some(covered) if covered.start > range.start => {

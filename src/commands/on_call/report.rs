@@ -64,7 +64,7 @@ enum Command {
     #[command(
         after_long_help = "Examples:\n  $ pd report promise\n  $ pd report promise --month last -o json"
     )]
-    Promise(Period),
+    Promise(ReportScope),
     /// Rate whether an incident was worth being paged for
     #[command(after_long_help = "Examples:\n  $ pd report rate 12 no")]
     Rate {
@@ -174,7 +174,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         Command::Services(scope) => {
             scope.print(session, &client, endpoints::REPORT_SERVICES.call(), &SERVICES).await
         }
-        Command::Promise(period) => slo::run(session, &client, period.or_this_month()).await,
+        Command::Promise(scope) => slo::run(session, &client, scope).await,
         Command::Noise(scope) => scope.print(session, &client, endpoints::REPORT_NOISE.call(), &NOISE).await,
         Command::People(People { mut of, schedule, night, holidays }) => {
             let night = Some(time_args::hours(&night)?);
@@ -229,6 +229,17 @@ impl Period {
 }
 
 impl ReportScope {
+    async fn add_filters<R>(
+        &self,
+        session: &mut Session,
+        client: &Client,
+        request: Call<R>,
+    ) -> anyhow::Result<Call<R>> {
+        let request = with_services(client, request, &self.service).await?;
+        let scope = self.teams.without_default_if(!self.service.is_empty()).resolve(session, client).await?;
+        scope.add_to(client, request).await
+    }
+
     async fn print<Row: DeserializeOwned>(
         &self,
         session: &mut Session,
@@ -236,9 +247,7 @@ impl ReportScope {
         request: Call<One<Report<Row>>>,
         columns: &[Column<Row>],
     ) -> anyhow::Result<Exit> {
-        let request = with_services(client, request, &self.service).await?;
-        let scope = self.teams.without_default_if(!self.service.is_empty()).resolve(session, client).await?;
-        let request = scope.add_to(client, request).await?;
+        let request = self.add_filters(session, client, request).await?;
         print(session, client, request, &self.period, columns, "no data for this period").await
     }
 }

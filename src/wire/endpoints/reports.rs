@@ -24,7 +24,7 @@ pub static REPORT_NOISE: Endpoint<(), (), One<Report<NoiseRow>>> =
         .slow();
 pub static REPORT_SLO: Endpoint<(), (), One<Promise>> =
     extension("GET /reports/promise", Observe, "Report the delivery SLO")
-        .query(&[SINCE, UNTIL, SERVICE_IDS, TIME_ZONE])
+        .query(&[SINCE, UNTIL, SERVICE_IDS, TEAM_IDS, TIME_ZONE])
         .slow();
 
 pub static ANALYZE_INCIDENTS: Endpoint<(), AnalyticsRequest, Analytics<IncidentMetrics>> =

@@ -90,6 +90,18 @@ fn lists_reports_and_check_are_limited_to_the_given_or_default_team() {
 }
 
 #[test]
+fn slo_report_counts_only_the_teams_pages() {
+    let office = office();
+    office.run("pd context set --team payments");
+    office.wait(std::time::Duration::from_mins(1));
+    for (options, pages) in [("", "2"), ("--team idle", "0"), ("--service search-api", "1"), ("-A", "3")] {
+        let output = office.run(&format!("pd report slo --since 1d {options} --jq .urgent_first_pages"));
+        assert!(output.lines().any(|line| line == pages), "{options}: {output}");
+        assert_eq!(output.contains("for the whole installation"), options != "-A", "{options}: {output}");
+    }
+}
+
+#[test]
 fn default_team_never_hides_the_users_own_incidents() {
     let office = office();
     office.run("as sam pd context set --team search");

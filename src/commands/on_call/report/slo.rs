@@ -4,7 +4,7 @@ use pd_client::Client;
 use pd_wire::endpoints;
 use pd_wire::rest::report::{Miss, Promise};
 
-use super::{Period, TIMEOUTS};
+use super::{ReportScope, TIMEOUTS};
 use crate::error::Exit;
 use crate::output::{TimeFormat, Tone, escape};
 use crate::session::Session;
@@ -12,8 +12,9 @@ use crate::session::Session;
 /// The target fraction of high-urgency first pages that are sent on time.
 const TARGET: f64 = 0.9999;
 
-pub(super) async fn run(session: &mut Session, client: &Client, period: Period) -> anyhow::Result<Exit> {
-    let request = period.add_to(session, endpoints::REPORT_SLO.call())?;
+pub(super) async fn run(session: &mut Session, client: &Client, scope: ReportScope) -> anyhow::Result<Exit> {
+    let request = scope.add_filters(session, client, endpoints::REPORT_SLO.call()).await?;
+    let request = scope.period.or_this_month().add_to(session, request)?;
     let slo = client.with_timeouts(TIMEOUTS).one::<Promise>(&request).await?;
     let now = session.now();
     session.out.allow_pager();
