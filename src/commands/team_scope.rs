@@ -104,10 +104,18 @@ impl TeamScope {
     /// # Errors
     /// Returns an error if the server would ignore the parameter.
     pub(crate) async fn add_to<R>(&self, client: &Client, request: Call<R>) -> anyhow::Result<Call<R>> {
-        if self.is_limited() && request.route.is_extension && !client.target().is_pagerduty() {
-            require_support(client, "limit this command to a team", "use -A for all teams").await?;
+        if request.route.is_extension {
+            self.check_support(client).await?;
         }
         Ok(self.teams.iter().fold(request, |request, team| request.with(param::TEAM_IDS, &team.id)))
+    }
+
+    /// Fails if the scope is limited and the server predates 0.5.0. Such a server ignores some team filters.
+    pub(crate) async fn check_support(&self, client: &Client) -> anyhow::Result<()> {
+        if !self.is_limited() || client.target().is_pagerduty() {
+            return Ok(());
+        }
+        require_support(client, "limit this command to a team", "use -A for all teams").await
     }
 
     /// Whether an object that belongs to these teams is in scope.

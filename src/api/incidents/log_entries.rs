@@ -16,6 +16,7 @@ use strum::VariantArray as _;
 use super::log_search::{Position, Search};
 use crate::rest::context::RequestContext;
 use crate::rest::error::{ApiResult, Error};
+use crate::rest::listing::TeamFilter;
 use crate::view::{View, is_overview, notification_type};
 
 /// Maximum number of entries that `total` counts.
@@ -23,6 +24,7 @@ const TOTAL_MAX: usize = 10_000;
 
 pub(super) struct EntryFilter {
     pub(super) user: Option<UserId>,
+    pub(super) teams: TeamFilter,
     /// If set, only messages sent through one of these channels match.
     channels: Option<Vec<Channel>>,
     overview: bool,
@@ -34,6 +36,7 @@ impl EntryFilter {
     fn parse(cx: &RequestContext) -> Result<Self, Error> {
         Ok(Self {
             user: None,
+            teams: TeamFilter::default(),
             channels: None,
             overview: cx.query.flag("is_overview")?,
             since: cx.query.time("since")?,
@@ -74,7 +77,8 @@ pub(super) async fn get(cx: RequestContext, id: String) -> ApiResult<One<wire::L
 
 /// Lists the log entries of all incidents, newest first.
 pub(super) async fn list(cx: RequestContext) -> ApiResult<Paged<wire::LogEntry>> {
-    log_entries(&cx, EntryFilter::parse(&cx)?).await
+    let teams = TeamFilter::parse(&cx.query, &cx.state)?;
+    log_entries(&cx, EntryFilter { teams, ..EntryFilter::parse(&cx)? }).await
 }
 
 /// Lists the log entries by or about a user, newest first.

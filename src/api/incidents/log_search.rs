@@ -102,8 +102,16 @@ impl<'a> Search<'a> {
         let until = self.filter.until.map(|at| Position { at, number: IncidentNumber::new(0), index: 0 });
         let start = self.cursor.into_iter().chain(until).min();
         let opened_before = self.cursor.map(|cursor| cursor.at.plus(Duration::from_millis(1)));
-        let filter =
-            Filter { until: opened_before.into_iter().chain(self.filter.until).min(), ..Filter::default() };
+        // The index has no policies, so only the incidents on a team's own services are found.
+        let services: Vec<_> = self.filter.teams.services(self.state).collect();
+        if self.filter.teams.is_set() && services.is_empty() {
+            return Ok(None);
+        }
+        let filter = Filter {
+            services,
+            until: opened_before.into_iter().chain(self.filter.until).min(),
+            ..Filter::default()
+        };
         // Any incident that was open at the start may hold the very next entry. Those incidents do not count toward
         // the limit, or a search could never get past an alert storm.
         let (rows, open_at_start) = self.rows(&filter, start).await?;
@@ -172,6 +180,9 @@ impl<'a> Search<'a> {
 
     /// Adds the incident's matching entries. None is positioned later than `latest`.
     fn add(&mut self, loaded: LoadedIncident, latest: Timestamp) {
+        if !self.filter.teams.matches(loaded.incident().policy) {
+            return;
+        }
         let loaded = Arc::new(loaded);
         let incident = loaded.incident();
         for (index, entry) in incident.log_entries().rev() {

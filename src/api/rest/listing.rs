@@ -61,6 +61,7 @@ pub(crate) fn list_page<'a, T: Object>(
 }
 
 /// The `team_ids[]` filter of a list endpoint. If the parameter is absent, everything matches.
+#[derive(Default)]
 pub(crate) struct TeamFilter {
     teams: Teams,
     /// The teams' members, policies and schedules.
@@ -89,10 +90,14 @@ impl TeamFilter {
         state.services.get(&id).is_some_and(|service| self.matches(service.escalation_policy))
     }
 
+    /// Returns the services that use the teams' policies.
+    pub(crate) fn services(&self, state: &State) -> impl Iterator<Item = ServiceId> {
+        self.objects.iter().flat_map(|id| state.services.referrers(*id)).map(|service| service.id)
+    }
+
     /// Whether any of the teams' services satisfies the predicate.
     pub(crate) fn any_service(&self, state: &State, predicate: impl Fn(ServiceId) -> bool) -> bool {
-        let mut services = self.objects.iter().flat_map(|id| state.services.referrers(*id));
-        !self.is_set() || services.any(|service| predicate(service.id))
+        !self.is_set() || self.services(state).any(predicate)
     }
 
     /// Whether this user, policy or schedule belongs to one of the teams.

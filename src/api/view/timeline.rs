@@ -56,7 +56,7 @@ impl View<'_> {
             channel: channel(entry, summary),
             incident: linked,
             service: self.service_link(incident.service, "services"),
-            teams: Vec::new(),
+            teams: self.teams_of(incident.policy),
             contexts: Vec::new(),
             event_details: event_details(incident, &entry.what),
             note: note(&entry.what),

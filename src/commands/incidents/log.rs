@@ -11,6 +11,7 @@ use super::view;
 use crate::error::Exit;
 use crate::output::{Cell, Column, column, shrinking, wide};
 use crate::session::{Session, find_incident};
+use crate::team_scope::TeamArgs;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -50,7 +51,7 @@ fn incident_number(entry: &LogEntry) -> &str {
 #[command(after_long_help = EXAMPLES)]
 pub struct Args {
     /// Incident number, ID or dedup key; omit it with --follow to follow all incidents
-    #[arg(value_name = "INCIDENT", required_unless_present = "follow")]
+    #[arg(value_name = "INCIDENT", required_unless_present = "follow", conflicts_with = "team")]
     incident: Option<String>,
     /// Follow new entries until Ctrl-C
     #[arg(short, long)]
@@ -58,6 +59,8 @@ pub struct Args {
     /// Number of recent entries to show [default: 1000 for one incident, 10 for all incidents]
     #[arg(short = 'n', long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     limit: Option<u32>,
+    #[command(flatten)]
+    teams: TeamArgs,
 }
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
@@ -72,7 +75,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         DEFAULT_LIMIT_ALL_INCIDENTS
     }) as usize;
     if args.follow {
-        return follow(session, &client, id.as_deref(), limit).await;
+        return follow(session, &client, id.as_deref(), &args.teams, limit).await;
     }
     let mut log = latest(&client, id.as_deref(), limit).await?;
     log.items.reverse();
@@ -104,8 +107,12 @@ async fn follow(
     session: &mut Session,
     client: &Client,
     id: Option<&str>,
+    teams: &TeamArgs,
     limit: usize,
 ) -> anyhow::Result<Exit> {
+    let scope = teams.without_default_if(id.is_some()).resolve(session, client).await?;
+    scope.check_support(client).await?;
+    let request = scope.add_to(client, request(id)).await?;
     let filter =
         UpdateFilter { entries: true, incident_id: id.map(str::to_owned), ..UpdateFilter::default() };
     let mut changes = Updates::new(client, filter);
@@ -117,13 +124,13 @@ async fn follow(
             Update::Reset => listed = false,
             Update::Synced => {
                 if !std::mem::replace(&mut listed, true) {
-                    let missed = shown.fetch_missed(client, id, limit).await?;
+                    let missed = shown.fetch_missed(client, &request, limit).await?;
                     for entry in missed {
                         shown.print(session, &entry)?;
                     }
                 }
             }
-            Update::Entry(entry) if listed => shown.print(session, &entry)?,
+            Update::Entry(entry) if listed && scope.includes(&entry.teams) => shown.print(session, &entry)?,
             Update::Entry(_) | Update::Incident(_) => {}
             Update::Connection(change) => {
                 let text = change.text(session.now());
@@ -146,12 +153,12 @@ impl PrintedEntries {
     async fn fetch_missed(
         &self,
         client: &Client,
-        id: Option<&str>,
+        request: &Call<Paged<LogEntry>>,
         limit: usize,
     ) -> Result<Vec<Typed<LogEntry>>, pd_client::Error> {
         let mut listed = match &self.newest {
-            None => latest(client, id, limit).await?,
-            Some(newest) => client.list(&request(id).with(param::SINCE, newest), MISSED_MAX).await?,
+            None => client.list(request, limit).await?,
+            Some(newest) => client.list(&request.clone().with(param::SINCE, newest), MISSED_MAX).await?,
         };
         listed.items.reverse();
         Ok(listed.items)

@@ -148,7 +148,7 @@ pub static UPDATE_ALERT: Endpoint<Ids, One<AlertUpdate>, One<Alert>> =
 
 pub static LIST_LOG_ENTRIES: Endpoint<(), (), Paged<LogEntry>> =
     standard("GET /log_entries", Observe, "List log entries")
-        .query(&[IS_OVERVIEW, SINCE, UNTIL, INCLUDE, TIME_ZONE, CURSOR])
+        .query(&[IS_OVERVIEW, SINCE, UNTIL, TEAM_IDS, INCLUDE, TIME_ZONE, CURSOR])
         .slow();
 pub static GET_LOG_ENTRY: Endpoint<Id, (), One<LogEntry>> =
     standard("GET /log_entries/{id}", Observe, "Get a log entry").query(&[INCLUDE, TIME_ZONE]);

@@ -102,6 +102,24 @@ fn slo_report_counts_only_the_teams_pages() {
 }
 
 #[test]
+fn log_follows_only_the_teams_incidents() {
+    let office = office();
+    office.run("as sam pd context set --team search; pd note 3 reindexing; pd note 1 refunding");
+    let default_team = terminal(&office, "sam", &["log", "-f", "-n", "3"]);
+    let other_team = terminal(&office, "sam", &["log", "-f", "--team", "payments"]);
+    let one_incident = terminal(&office, "sam", &["log", "-f", "1"]);
+    default_team.wait_for_text("reindexing");
+    other_team.wait_for_text("refunding");
+    office.run("pd note 1 refunded; pd note 3 reindexed; pd note 1 verified");
+    default_team.wait_for_text("reindexed");
+    other_team.wait_for_text("verified");
+    one_incident.wait_for_text("verified");
+    assert!(!default_team.text().contains("refund"), "{}", default_team.text());
+    assert!(!other_team.text().contains("reindex"), "{}", other_team.text());
+    office.run_with_exit_code(2, "pd log 1 --team search");
+}
+
+#[test]
 fn default_team_never_hides_the_users_own_incidents() {
     let office = office();
     office.run("as sam pd context set --team search");

@@ -376,6 +376,14 @@ fn recorded_responses(release: &Release) -> BTreeMap<String, Value> {
     serde_json::from_slice(&zstd::decode_all(&*packed).unwrap()).unwrap()
 }
 
+/// Returns the log entries in the body of a list response or a single-entry response.
+fn log_entries(body: &mut Value) -> Vec<&mut Value> {
+    if body.get("log_entry").is_some() {
+        return vec![&mut body["log_entry"]];
+    }
+    body.get_mut("log_entries").and_then(Value::as_array_mut).into_iter().flatten().collect()
+}
+
 /// Compares every response with the recorded one. Fails if a difference is not listed in [`INTENDED_CHANGES`], or
 /// if a listed change does not occur. Differences in the wording of the [`REWORDED`] fields are allowed.
 fn check_responses(rig: &Rig, release: &Release) {
@@ -396,6 +404,12 @@ fn check_responses(rig: &Rig, release: &Release) {
                 findings.extract_if(.., |finding| finding["type"] == "global_rule_silences_teams").count();
             let warnings = &mut new["body"]["check"]["warnings"];
             *warnings = (warnings.as_u64().unwrap() - added as u64).into();
+        }
+        // Earlier releases left a log entry's teams empty. They must now be those of its incident.
+        for entry in log_entries(&mut new["body"]) {
+            let incident = &responses[&format!("/incidents/{}", entry["incident"]["id"].as_str().unwrap())];
+            assert_eq!(entry["teams"], incident["body"]["incident"]["teams"], "{path}");
+            entry["teams"] = Value::Array(Vec::new());
         }
         compare("", &old["body"], &new["body"], &mut found);
         found.retain(|(_, before, after)| !is_corrected_explanation(&old["body"], before, after));
