@@ -91,10 +91,13 @@ pub struct Note {
     pub trimmed: bool,
 }
 
-/// A test message.
+/// A test message, or a notice that is not about an incident.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Ping {
     pub message: String,
+    /// A `pd` extension. The rest of a notice, such as what was changed. Omitted if there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub details: Option<String>,
     /// Always `ping`.
     #[serde(rename = "type")]
     pub kind: String,

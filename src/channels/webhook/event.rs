@@ -54,6 +54,12 @@ pub(super) fn ping(message: &Message) -> webhook::Body {
         _ if confirm_url(message).is_some() => notice_line(message),
         MessageKind::Incidents(_) | MessageKind::Test { .. } => "Hello from pd!".to_owned(),
     };
+    let details = match &message.kind {
+        MessageKind::Notice(notice) if !notice.lines.is_empty() => {
+            Some(cut(&notice.lines.join("\n"), UPDATE_CHARS_MAX))
+        }
+        _ => None,
+    };
     webhook::Body {
         event: webhook::Event {
             id: message_id(message),
@@ -62,7 +68,7 @@ pub(super) fn ping(message: &Message) -> webhook::Body {
             occurred_at: message.at.to_iso_millis(),
             agent: None,
             client: None,
-            data: webhook::Data::Ping(webhook::Ping { message: text, kind: "ping".to_owned() }),
+            data: webhook::Data::Ping(webhook::Ping { message: text, details, kind: "ping".to_owned() }),
         },
     }
 }

@@ -1,5 +1,6 @@
 //! Two teams on one server: protection, notices about outside changes, and each team's own configuration file.
 
+use pd_kit::mocks::http;
 use pd_kit::office::{Office, assert_contains_all, signed_in, status};
 use pd_kit::rig::screen::Screen;
 
@@ -226,6 +227,25 @@ fn unprotected_team_hears_about_outside_changes_and_reads_its_audit_log() {
         &office.run("! as mia pd audit --team payments"),
         &["only members of team `payments`"],
     );
+}
+
+#[test]
+fn webhook_notice_says_what_an_outsider_changed() {
+    let office = office();
+    let receiver = http::Server::start();
+    office.run(&format!(
+        "pd user contact add pat webhook {}; pd user rule add pat webhook --urgency low
+        as mia pd service disable checkout",
+        receiver.url()
+    ));
+    office.skip_bundling_window();
+    office.rig.wait_until("the notice names the change", std::time::Duration::from_mins(1), || {
+        let mut details = receiver
+            .requests()
+            .into_iter()
+            .map(|request| request.json()["event"]["data"]["details"].to_string());
+        details.any(|text| text.contains("disabled (now true)"))
+    });
 }
 
 #[test]
