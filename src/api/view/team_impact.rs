@@ -9,7 +9,6 @@ use pd_base::time::Timestamp;
 use pd_domain::access::Access;
 use pd_domain::event::rule::{Rule, RuleScope};
 use pd_domain::id::{MaintenanceWindowId, ObjectId, PolicyId, ScheduleId, ServiceId, TeamId};
-use pd_domain::object::Object;
 use pd_domain::query::access::authorization::Principal;
 use pd_domain::query::ownership::Teams;
 use pd_domain::state::State;
@@ -237,13 +236,7 @@ fn newly_shared(before: &State, after: &State, id: PolicyId) -> Vec<String> {
             )
         })
     };
-    let mut lines = Vec::new();
-    for target in policy.references() {
-        lines.extend(
-            [Kind::Schedule, Kind::TeamChannel, Kind::Team].iter().find_map(|kind| line(*kind, target)),
-        );
-    }
-    lines
+    policy.dependencies().filter_map(|(kind, target)| line(kind, target)).collect()
 }
 
 fn shared_rotation(before: &State, after: &State, id: ObjectId) -> Option<String> {

@@ -32,13 +32,25 @@ impl Object for EscalationPolicy {
     object_fields!(Kind::Policy, id: PolicyId, name: name);
 
     fn references(&self) -> Vec<ObjectId> {
-        let target = |target: &Target| match target {
-            Target::User(id) => id.object_id(),
-            Target::Schedule(id) => id.object_id(),
-            Target::Team(id) => id.object_id(),
-        };
-        let channels = self.rules.iter().flat_map(|rule| &rule.channels).copied();
-        self.rules.iter().flat_map(|rule| &rule.targets).map(target).chain(channels).collect()
+        self.paged_objects().map(|(_, id)| id).collect()
+    }
+}
+
+impl EscalationPolicy {
+    /// Returns the users, schedules, teams and team channels on the policy's levels. May contain duplicates.
+    fn paged_objects(&self) -> impl Iterator<Item = (Kind, ObjectId)> {
+        let targets = self.rules.iter().flat_map(|rule| &rule.targets).map(|target| match target {
+            Target::User(id) => (Kind::User, id.object_id()),
+            Target::Schedule(id) => (Kind::Schedule, id.object_id()),
+            Target::Team(id) => (Kind::Team, id.object_id()),
+        });
+        let channels = self.rules.iter().flat_map(|rule| &rule.channels);
+        targets.chain(channels.map(|id| (Kind::TeamChannel, *id)))
+    }
+
+    /// Returns the objects that become protected along with the policy. Users keep control of their own settings.
+    pub fn dependencies(&self) -> impl Iterator<Item = (Kind, ObjectId)> {
+        self.paged_objects().filter(|(kind, _)| *kind != Kind::User)
     }
 }
 

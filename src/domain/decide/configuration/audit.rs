@@ -13,7 +13,6 @@ use crate::event::rule::RuleScope;
 use crate::fact::Fact;
 use crate::id::{MaintenanceWindowId, ObjectId, TeamId};
 use crate::map_diff::changed_keys;
-use crate::object::Object;
 use crate::query::ownership::Teams;
 use crate::state::State;
 use crate::system::audit::{AuditAction, Change, Field, VALUE_CHARS_MAX};
@@ -75,14 +74,12 @@ fn teams_affected_by_protection(old: &State, new: &State, id: TeamId) -> Teams {
     let mut teams = Teams::new();
     let old_role = old.teams.get(&id).map(|team| team.default_role).unwrap_or_default();
     let Some(team) = new.teams.get(&id).filter(|team| team.default_role != old_role) else { return teams };
-    let policies = team.policies.iter().filter_map(|id| new.policies.get(id));
-    for object in policies.flat_map(|policy| policy.references()).chain(team.references()) {
-        let kinds = [Kind::Policy, Kind::Schedule, Kind::TeamChannel, Kind::Team];
-        if let Some(kind) = kinds.into_iter().find(|kind| new.object(*kind, object).is_some())
-            && team.parent != Some(object.into())
-        {
-            teams.extend(new.affected_teams(kind, object));
-        }
+    for policy in team.policies.iter().filter_map(|id| new.policies.get(id)) {
+        teams.extend(new.policy_teams(policy.id));
+        teams.extend(policy.dependencies().flat_map(|(kind, id)| new.affected_teams(kind, id)));
+    }
+    for schedule in &team.schedules {
+        teams.extend(new.affected_teams(Kind::Schedule, schedule.object_id()));
     }
     teams
 }

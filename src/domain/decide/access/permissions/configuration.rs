@@ -11,7 +11,6 @@ use crate::command::Rejection;
 use crate::event::rule::RuleScope;
 use crate::id::{CalendarId, MaintenanceWindowId, ObjectId, PolicyId, ServiceId, TeamId};
 use crate::map_diff::changed_keys;
-use crate::object::Object;
 use crate::object::tag::Tag;
 use crate::query::access::authorization::{Principal, authorize};
 use crate::query::global_scope::rules_from_first_change;
@@ -170,11 +169,9 @@ impl Comparison<'_> {
     fn check_targets(&self, id: PolicyId) -> Result<(), Rejection> {
         let Some(policy) = self.new.policies.get(&id) else { return Ok(()) };
         let protecting = self.new.protected(self.new.policy_teams(id));
-        for target in policy.references() {
-            for kind in [Kind::Schedule, Kind::TeamChannel, Kind::Team] {
-                if !protecting.is_subset(&self.old.affected_teams(kind, target)) {
-                    self.check_existing("make a protected team depend on", kind, target)?;
-                }
+        for (kind, target) in policy.dependencies() {
+            if !protecting.is_subset(&self.old.affected_teams(kind, target)) {
+                self.check_existing("make a protected team depend on", kind, target)?;
             }
         }
         Ok(())
