@@ -222,18 +222,21 @@ impl Providers {
 
     fn note_problem(&self, n: usize, problem: ProviderProblem) {
         let at = self.clock.monotonic();
-        let known = &mut self.problems.lock()[n];
-        match known.as_ref().map_or(ProviderHealth::Working, |known| known.health(at)) {
-            ProviderHealth::Working => tracing::warn!(
-                provider = self.list[n].name,
-                error = &*problem.reply,
-                "a notification provider is failing"
-            ),
-            // A failed send must not replace the report, or the next accepted message would count as a recovery.
-            ProviderHealth::LosingMessages if problem.reported_at.is_none() => return,
-            ProviderHealth::LosingMessages | ProviderHealth::Rejecting => {}
+        let error = problem.reply.clone();
+        let mut problems = self.problems.lock();
+        let health = problems[n].as_ref().map_or(ProviderHealth::Working, |known| known.health(at));
+        // A failed send must not replace the report, or the next accepted message would count as a recovery.
+        if health != ProviderHealth::LosingMessages || problem.reported_at.is_some() {
+            problems[n] = Some(KnownProblem { problem, at, accepted_at: None });
         }
-        *known = Some(KnownProblem { problem, at, accepted_at: None });
+        drop(problems);
+        if health == ProviderHealth::Working {
+            tracing::warn!(
+                provider = self.list[n].name,
+                error = &*error,
+                "a notification provider is failing"
+            );
+        }
     }
 
     /// Records that the provider accepted a message, or rejected it because of its recipient or content.
