@@ -301,14 +301,12 @@ fn trigger(
         && let Some((number, alert)) =
             reopen::reopen(draft, service, integration, &evaluated.dedup_key, event)
     {
-        let urgency_of = |draft: &Draft| draft.incident(number).map(|incident| incident.urgency);
-        let urgency_before = urgency_of(draft);
-        update_reopened(draft, number, alert, integration, evaluated);
+        let is_raised = update_reopened(draft, number, alert, integration, evaluated);
         note_assumptions(draft, number, integration, event);
         let hold = own_hold(draft, service, event, evaluated);
         // Do not resume the snooze if the urgency rose: a user who snoozed a warning must still be paged for a
         // critical alert.
-        if urgency_of(draft) != urgency_before || !reopen::resume_snooze(draft, number, hold.as_ref()) {
+        if is_raised || !reopen::resume_snooze(draft, number, hold.as_ref()) {
             hold::enter_or_hold(draft, number, hold, EscalateReason::Reopened, Agent::Service(service.id));
         }
         return;
@@ -377,27 +375,27 @@ pub(super) fn new_incident(
     }
 }
 
-/// Records the rules' results on a reopened incident, and raises its urgency if the trigger is more severe.
+/// Records the rules' results on a reopened incident, and raises its urgency if the trigger is more severe. Returns
+/// whether it was raised.
 fn update_reopened(
     draft: &mut Draft,
     number: IncidentNumber,
     alert: u32,
     from: IntegrationId,
     evaluated: &mut RulesResult,
-) {
-    let Some(incident) = draft.incident(number).cloned() else { return };
+) -> bool {
+    let Some(incident) = draft.incident(number).cloned() else { return false };
     let before = urgency::max_severity(&incident);
     let alert_severity = incident.alerts.get(alert as usize).map(Alert::severity);
     rules::record_results(draft, number, alert, evaluated, false);
-    if let Some(severity) = evaluated.severity {
-        urgency::record_severity(
-            draft,
-            number,
-            alert,
-            alert_severity.map_or(severity, |previous| previous.min(severity)),
-        );
-        urgency::raise(draft, number, before, severity, Agent::Integration(from));
-    }
+    let Some(severity) = evaluated.severity else { return false };
+    urgency::record_severity(
+        draft,
+        number,
+        alert,
+        alert_severity.map_or(severity, |previous| previous.min(severity)),
+    );
+    urgency::raise(draft, number, before, severity, Agent::Integration(from))
 }
 
 /// Whether an alert should open its own incident instead of joining incident `number`. This is the case if the

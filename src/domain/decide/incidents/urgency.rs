@@ -98,26 +98,52 @@ pub(crate) fn record_severity(draft: &mut Draft, number: IncidentNumber, alert: 
     }
 }
 
-/// Whether an event with this severity raises the incident's urgency. The event must be more severe than `before`,
-/// and the service's urgency must currently depend on severity.
+/// Whether an event with this severity raises the incident's urgency. `before` is the highest earlier severity.
+/// The service's urgency must currently depend on severity.
 pub(crate) fn raises_urgency(
     draft: &Draft,
     incident: &Incident,
     before: Option<Severity>,
     severity: Severity,
 ) -> bool {
-    let worse = before.is_none_or(|before| severity < before);
-    let service = draft.state.services.get(&incident.service);
-    worse
-        && incident.is_open()
-        && incident.urgency == Urgency::Low
-        && service.is_some_and(|service| {
-            service.urgency_rule.follows_severity()
-                && service.urgency(Some(severity), draft.now) == Urgency::High
-        })
+    let Some(service) = draft.state.services.get(&incident.service) else { return false };
+    let is_urgent = |severity| service.urgency(Some(severity), draft.now) == Urgency::High;
+    if !incident.is_open() || !service.urgency_rule.follows_severity() || !is_urgent(severity) {
+        return false;
+    }
+    let has_format_8 = draft.state.has_format_8();
+    match incident.urgency {
+        Urgency::Low => {
+            // A severe alert that was merged in without raising the urgency must not hide later ones.
+            before.is_none_or(|before| severity < before)
+                || (has_format_8 && has_merge_since_urgency_was_set(incident))
+        }
+        // Raising the urgency manually does not end a snooze, so the first urgent event still has to.
+        Urgency::High => {
+            has_format_8
+                && before.is_some_and(|before| !is_urgent(before))
+                && was_urgency_set_manually(incident)
+        }
+    }
 }
 
-/// Raises the urgency if an event is more severe than all earlier ones.
+fn was_urgency_set_manually(incident: &Incident) -> bool {
+    let latest =
+        incident.timeline.iter().rfind(|entry| matches!(entry.what, LogEntryKind::UrgencyChanged { .. }));
+    latest.is_some_and(|entry| matches!(entry.agent, Agent::User(_) | Agent::Account))
+}
+
+fn has_merge_since_urgency_was_set(incident: &Incident) -> bool {
+    let mut since_merge = incident
+        .timeline
+        .iter()
+        .rev()
+        .take_while(|entry| !matches!(entry.what, LogEntryKind::MergedFrom { .. }));
+    !incident.merged.is_empty()
+        && !since_merge.any(|entry| matches!(entry.what, LogEntryKind::UrgencyChanged { .. }))
+}
+
+/// Raises the urgency if an event is more severe than all earlier ones, and returns whether it did.
 ///
 /// The assignees are then paged again. If the incident is acknowledged, the users who acknowledged it get a single
 /// reminder instead. Any snooze is ended. A held incident stays held, and pages with the new urgency once it is
@@ -128,11 +154,12 @@ pub(crate) fn raise(
     before: Option<Severity>,
     severity: Severity,
     by: Agent,
-) {
+) -> bool {
     let raised = |incident: &&Arc<Incident>| raises_urgency(draft, incident, before, severity);
-    let Some(incident) = draft.open_incident(number).filter(raised).cloned() else { return };
+    let Some(incident) = draft.open_incident(number).filter(raised).cloned() else { return false };
     set_high(draft, &incident, by);
     notify_of_higher_severity(draft, &incident, by);
+    true
 }
 
 /// Pages for an alert that has become urgent on its own `service`, if its incident no longer follows that service:
@@ -149,7 +176,7 @@ pub(crate) fn raise_for_moved_alert(draft: &mut Draft, number: IncidentNumber, s
     if !has_left_team && !is_merged_into_low {
         return;
     }
-    if is_low {
+    if is_low || was_urgency_set_manually(&incident) {
         set_high(draft, &incident, by);
     }
     if has_left_team && incident.hold.is_some() {

@@ -113,6 +113,33 @@ fn acknowledger_gets_one_reminder_when_urgency_is_raised() {
     );
 }
 
+/// Returns what a scenario did at this minute.
+fn effects_at(minute: &str, scenario: &str) -> String {
+    run(scenario).1.lines().filter(|line| line.starts_with(minute)).collect()
+}
+
+#[test]
+fn first_critical_event_ends_a_snooze_even_if_a_user_already_raised_the_urgency() {
+    let start = "severity-based; group time; reopen 10m; 0m trigger db severity=warning; 1m ann snooze 1 8h; \
+                 2m bob urgency 1 high";
+    for event in ["4m trigger db", "4m trigger cache", "3m resolve db; 4m trigger db"] {
+        let scenario =
+            format!("{start}; {event} severity=error; 5m ann snooze 1 8h; 6m trigger db severity=critical");
+        assert!(effects_at("4m", &scenario).ends_with("#1 level 1 ann, page ann"), "{event}");
+        assert!(!effects_at("6m", &scenario).contains("page"), "{event}");
+    }
+}
+
+#[test]
+fn merged_low_urgency_alert_does_not_hide_a_later_critical_event() {
+    let start = "severity-based; 0m trigger db severity=warning; 0m trigger cache severity=critical; \
+                 1m ann urgency 2 low; 2m ann merge 1 2";
+    let critical = "4m trigger db severity=critical";
+    assert!(effects_at("4m", &format!("{start}; {critical}")).ends_with(RAISED));
+    let lowered_again = format!("{start}; 3m ann urgency 1 high; 3m ann urgency 1 low; {critical}");
+    assert!(!effects_at("4m", &lowered_again).contains("page"));
+}
+
 #[test]
 fn undoing_acknowledgment_sends_new_page_if_severity_increased() {
     let scenario = "severity-based; 0m trigger db severity=warning; 0m page 1 reached; 1m ann ack 1; ";
