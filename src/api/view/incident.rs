@@ -87,6 +87,7 @@ impl View<'_> {
             merged: _,
             is_manual_page: _,
             acted: _,
+            handled_by: _,
             revision: _,
         } = incident;
         let resolved_at = match current_status {

@@ -7,12 +7,33 @@ use pd_base::time::Timestamp;
 use super::index_keys::change;
 use super::timeline::{write, write_as_service};
 use crate::access::actor::Agent;
+use crate::fact::Fact;
 use crate::id::{IncidentNumber, UserId};
 use crate::incident::conference_bridge::ConferenceBridge;
 use crate::incident::responder::{Responder, ResponderReply};
 use crate::incident::status_update::{LATE_UPDATES_MAX, LateUpdate};
 use crate::incident::{Incident, LogEntryKind};
 use crate::state::State;
+
+/// Adds the fact's author to [`Incident::handled_by`] if the fact changes how an incident pages.
+pub(super) fn record_handler(state: &mut State, fact: &Fact) {
+    let (Fact::IncidentAcknowledged { number, by, .. }
+    | Fact::IncidentSnoozed { number, by, .. }
+    | Fact::IncidentAssigned { number, by, .. }
+    | Fact::LevelEntered { number, by, .. }
+    | Fact::PolicyChanged { number, by, .. }
+    | Fact::UrgencyChanged { number, by, .. }
+    | Fact::AlertsMoved { to: number, by, .. }) = fact
+    else {
+        return;
+    };
+    if let Some(user) = by.user()
+        && state.has_format_8()
+        && let Some(incident) = state.incidents.get_mut(number)
+    {
+        Arc::make_mut(incident).add_handler(user);
+    }
+}
 
 pub(super) fn set_lead(
     state: &mut State,

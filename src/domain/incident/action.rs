@@ -169,6 +169,7 @@ impl UndoState {
             updated_at: _,
             subscribers: _,
             acted: _,
+            handled_by: _,
             alerts: _,
             timeline: _,
             revision: _,

@@ -114,6 +114,10 @@ pub struct Incident {
     pub subscribers: Vec<UserId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub acted: Option<LastActor>,
+    /// The users who have changed how the incident pages, sorted by ID. Unlike the timeline, this is never trimmed.
+    /// Since format 8.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub handled_by: Vec<UserId>,
     /// The hold that currently keeps the incident from paging, or `None` if it pages normally.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hold: Option<Hold>,
@@ -161,6 +165,7 @@ impl Incident {
             responders: Vec::new(),
             subscribers: Vec::new(),
             acted: None,
+            handled_by: Vec::new(),
             hold: None,
             group: None,
             alerts: Vec::new(),
@@ -209,6 +214,12 @@ impl Incident {
     /// Whether the incident is triggered or acknowledged.
     pub fn is_open(&self) -> bool {
         !matches!(self.status, Status::Resolved { .. })
+    }
+
+    pub(crate) fn add_handler(&mut self, user: UserId) {
+        if let Err(index) = self.handled_by.binary_search(&user) {
+            self.handled_by.insert(index, user);
+        }
     }
 
     /// Returns the alerts that best describe the incident: the open alerts, sorted by severity and then newest

@@ -5,16 +5,14 @@ use std::collections::BTreeSet;
 use pd_base::kind::Kind;
 
 use crate::access::Access;
-use crate::access::actor::Agent;
 use crate::id::{
     CalendarId, HeartbeatId, IncidentNumber, MaintenanceWindowId, ObjectId, PolicyId, ServiceId, TeamId,
     UserId,
 };
-use crate::incident::{Incident, LogEntryKind};
+use crate::incident::Incident;
 use crate::query::access::authorization::Principal;
 use crate::service::Service;
 use crate::state::State;
-use crate::user::Urgency;
 use crate::user::team::Team;
 
 pub type Teams = BTreeSet<TeamId>;
@@ -138,45 +136,26 @@ impl State {
     }
 }
 
-/// Whether the incident follows the team's policy, and is in the hands of its members or of those on call for it.
+/// Whether the incident follows the team's policy, and only its members or those on call for it have handled it.
+///
+/// This deliberately ignores what an outsider did and whether it still has an effect. Their snooze can resume, and
+/// their merge can put alerts under a member's snooze. The worst result of a false alarm is one more incident.
 fn is_handled_by(state: &State, team: &Team, incident: &Incident) -> bool {
-    let assignees = || incident.assignments.iter().map(|assignment| assignment.user);
+    let (assignments, by_hand) = match &incident.escalation.before_resolve {
+        Some(snoozed) if !incident.is_open() => (&snoozed.assignments, snoozed.by_hand),
+        _ => (&incident.assignments, incident.escalation.by_hand),
+    };
+    let assignees = || assignments.iter().map(|assignment| assignment.user);
     let is_member = |user| team.role_of(user).is_some();
-    let is_on_call = |user| !incident.escalation.by_hand && assignees().any(|assignee| assignee == user);
+    let is_on_call = |user| !by_hand && assignees().any(|assignee| assignee == user);
     let may_respond = |id| {
         state.users.get(&id).is_some_and(|user| Principal::of_user(user).access_in(team) >= Access::Respond)
     };
-    // When in doubt, page.
-    let Some(silencers) = silenced_by(incident) else { return false };
+    // Acknowledgments from before format 8 are not in `handled_by`.
+    let acknowledgers =
+        incident.acknowledgements.iter().filter_map(|acknowledgement| acknowledgement.by.user());
+    let mut handlers = incident.handled_by.iter().copied().chain(acknowledgers);
     team.policies.contains(&incident.policy)
-        && (!incident.escalation.by_hand || assignees().any(is_member))
-        && silencers.into_iter().all(|user| is_member(user) || is_on_call(user) || may_respond(user))
-}
-
-/// Returns the users whose actions keep the incident from paging as its policy says, or `None` if such an action may
-/// have been trimmed from the timeline.
-fn silenced_by(incident: &Incident) -> Option<Vec<UserId>> {
-    let mut agents: Vec<_> =
-        incident.acknowledgements.iter().map(|acknowledgement| acknowledgement.by).collect();
-    if incident.urgency == Urgency::Low {
-        agents.push(last_set_by(incident, |kind| matches!(kind, LogEntryKind::UrgencyChanged { .. }))?);
-    }
-    if incident.escalation.by_hand {
-        agents.push(last_set_by(incident, |kind| matches!(kind, LogEntryKind::Assigned { .. }))?);
-    }
-    Some(agents.into_iter().filter_map(Agent::user).collect())
-}
-
-/// Returns who made the latest change of this kind, or the service if there was none. Returns `None` if the timeline
-/// no longer shows that.
-fn last_set_by(incident: &Incident, is_change: fn(&LogEntryKind) -> bool) -> Option<Agent> {
-    for entry in incident.timeline.iter().rev() {
-        if is_change(&entry.what) {
-            return Some(entry.agent);
-        }
-        if matches!(entry.what, LogEntryKind::Omitted { .. }) {
-            return None;
-        }
-    }
-    Some(Agent::Service(incident.service))
+        && (!by_hand || assignees().any(is_member))
+        && handlers.all(|user| is_member(user) || is_on_call(user) || may_respond(user))
 }

@@ -115,6 +115,7 @@ fn incident(number: IncidentNumber, title: &str) -> Incident {
         responders: Vec::new(),
         subscribers: Vec::new(),
         acted: None,
+        handled_by: Vec::new(),
         hold: None,
         group: None,
         alerts: vec![alert(integration, title)],

@@ -181,9 +181,21 @@ pub(crate) fn raise_for_moved_alert(draft: &mut Draft, number: IncidentNumber, s
     }
     if has_left_team && incident.hold.is_some() {
         hold::release_and_page(draft, &incident, ReleaseReason::Joined);
+    } else if has_left_team && bypasses_on_call(draft, &incident, service) {
+        acknowledgement::end_acknowledgement(draft, number, by, UnacknowledgeReason::UrgencyRaised);
+        escalation::enter_level(draft, number, 1, 0, EscalateReason::Requested, by);
     } else {
         notify_of_higher_severity(draft, &incident, by);
     }
+}
+
+/// Whether the incident is on a policy of the service's team, but would not notify anyone whom that policy chose.
+fn bypasses_on_call(draft: &Draft, incident: &Incident, service: &Service) -> bool {
+    let acknowledgers = acknowledgement::acknowledgers(incident);
+    let is_acknowledged_by_others = !acknowledgers.is_empty()
+        && !incident.assignments.iter().any(|assignment| acknowledgers.contains(&assignment.user));
+    (incident.escalation.by_hand || is_acknowledged_by_others)
+        && draft.state.is_trusted_by(incident.policy, &draft.state.service_teams(service.id))
 }
 
 fn set_high(draft: &mut Draft, incident: &Incident, by: Agent) {

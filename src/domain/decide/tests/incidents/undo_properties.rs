@@ -48,6 +48,7 @@ fn without_undo_traces(state: &State) -> State {
         incident.revision = 0;
         incident.updated_at = incident.created_at;
         incident.acted = None;
+        incident.handled_by.clear();
         incident.alerts.retain(|alert| alert.moved.is_none());
         for page in &mut incident.escalation.pages {
             page.id = PageId::new(0, 0);

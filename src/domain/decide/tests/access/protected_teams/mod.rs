@@ -1,6 +1,7 @@
 //! Tests that non-members cannot change who a protected team pages, and the exceptions to that rule.
 
 mod exceptions;
+mod helpers;
 mod outsider;
 
 use std::time::Duration;
