@@ -132,9 +132,11 @@ fn team_denial(state: &State, token: &Token, route: &Route, path: &str) -> Optio
             "make such changes, even in your own team",
         ),
     };
-    let denial =
-        authorization::authorize(state, Principal::of_token(state, token), route.access, &teams).err()?;
-    denial.is_by_team(state).then(|| Error::denied(denial.explain(state, action)))
+    let check = |caller| authorization::authorize(state, caller, route.access, &teams);
+    let denial = check(Principal::of_token(state, token)).err().filter(|denial| denial.is_by_team(state))?;
+    // Without an object, any one of the caller's teams could help.
+    let can_help = |helper| id.is_none() || check(helper).is_ok();
+    Some(Error::denied(denial.explain_shared(state, action, can_help)))
 }
 
 /// Whether the caller has the route's role in some team. The affected teams are checked later.

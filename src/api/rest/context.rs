@@ -170,8 +170,10 @@ impl RequestContext {
 
     /// Checks the caller's access to something that affects `teams`. `action` completes "you cannot …".
     pub(crate) fn authorize(&self, needed: Access, teams: &Teams, action: &str) -> Result<(), Error> {
-        authorize(&self.state, self.principal(), needed, teams)
-            .map_err(|denial| Error::denied(denial.explain(&self.state, action)))
+        let check = |caller| authorize(&self.state, caller, needed, teams);
+        check(self.principal()).map_err(|denial| {
+            Error::denied(denial.explain_shared(&self.state, action, |helper| check(helper).is_ok()))
+        })
     }
 
     /// Checks that the caller may take any action on this incident.

@@ -85,12 +85,15 @@ fn protected_team_is_paged_whatever_another_teams_manager_does() {
         "ack --all --yes",
         "maintenance create quiet --service checkout --for 30d",
         "policy set payments --repeat 2",
-        "policy set payments --team platform",
-        "service set checkout --policy platform",
         "service delete checkout --confirm checkout",
         "team set payments --add mia",
     ] {
         assert_contains_all(&office.run(&format!("! as mia pd {command}")), &[DENIED]);
+    }
+    // Pat cannot help with these, which also need permissions in team platform.
+    for command in ["policy set payments --team platform", "service set checkout --policy platform"] {
+        let denial = office.run(&format!("! as mia pd {command}"));
+        assert_contains_all(&denial, &["team `payments`, and you are not a member; ask an admin (ann)"]);
     }
     assert_eq!(status(&office, 1), "triggered");
     office.run("as pat pd ack 1; as pat pd policy set payments --repeat 2");
@@ -261,12 +264,18 @@ fn team_hears_when_another_teams_protection_locks_its_schedule() {
 }
 
 #[test]
-fn denial_for_a_shared_schedule_names_only_people_who_can_change_it() {
+fn denial_that_involves_two_teams_names_only_people_whom_both_allow() {
     let office = protected_office();
     office
         .run("pd policy level add platform schedule/payments; pd team set platform --default-role observer");
-    for user in ["pat", "mia"] {
-        let denial = office.run(&format!("! as {user} pd schedule layer set payments --add mia"));
+    for command in [
+        "pat pd schedule layer set payments --add mia",
+        "mia pd schedule layer set payments --add mia",
+        "pat pd service set checkout --policy platform",
+        "mia pd service set checkout --policy platform",
+        "mia pd override create payments --user mia --for 1h",
+    ] {
+        let denial = office.run(&format!("! as {command}"));
         assert_contains_all(&denial, &["ask an admin ("]);
     }
 }

@@ -172,12 +172,7 @@ impl Denial {
     }
 
     /// Explains the denial of a change that other teams must allow as well. Only people who pass `can_help` are named.
-    pub(crate) fn explain_shared(
-        self,
-        state: &State,
-        action: &str,
-        can_help: impl Fn(Principal) -> bool,
-    ) -> String {
+    pub fn explain_shared(self, state: &State, action: &str, can_help: impl Fn(Principal) -> bool) -> String {
         let role = self.needed.role_name();
         let team = self.team.and_then(|id| state.teams.get(&id));
         let reason = match team {

@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 
-use super::{check_incident, denied, shifts};
+use super::{check_incident, require, shifts};
 use crate::access::Access::{self, Administer, Configure};
 use crate::command::Rejection;
 use crate::event::rule::RuleScope;
 use crate::id::{CalendarId, MaintenanceWindowId, ObjectId, PolicyId, ServiceId, TeamId};
 use crate::map_diff::changed_keys;
 use crate::object::tag::Tag;
-use crate::query::access::authorization::{Principal, authorize};
+use crate::query::access::authorization::{Denial, Principal, authorize};
 use crate::query::global_scope::rules_from_first_change;
 use crate::query::ownership::Teams;
 use crate::service::Service;
@@ -56,7 +56,7 @@ struct Comparison<'a> {
 impl Comparison<'_> {
     /// Memberships are those before the change, so that joining a team cannot authorize the same command.
     fn require(&self, needed: Access, teams: &Teams, action: &str) -> Result<(), Rejection> {
-        authorize(self.old, self.principal, needed, teams).map_err(|denial| denied(self.old, denial, action))
+        require(self.old, self.principal, action, |caller| authorize(self.old, caller, needed, teams))
     }
 
     fn check_admin_settings(&self) -> Result<(), Rejection> {
@@ -112,54 +112,56 @@ impl Comparison<'_> {
     fn check_owners(&self, kind: Kind, id: ObjectId) -> Result<(), Rejection> {
         let existed = self.old.object(kind, id).is_some();
         let exists = self.new.object(kind, id).is_some();
-        if existed {
-            self.check_existing(if exists { "change" } else { "delete" }, kind, id)?;
+        if !exists {
+            return self.check_existing("delete", kind, id);
         }
-        if exists {
-            let action = self.action(if existed { "move" } else { "create" }, kind, id);
-            let teams = self.new.affected_teams(kind, id);
-            let can_name_team =
-                teams.is_empty() && matches!(kind, Kind::Schedule | Kind::Policy | Kind::TeamChannel);
-            let hint = match (can_name_team, existed) {
-                (true, true) => " out of its team",
-                (true, false) => " without `--team`",
-                (false, _) => "",
-            };
-            self.require(Configure, &teams, &format!("{action}{hint}"))?;
-        }
-        Ok(())
+        let teams = self.new.affected_teams(kind, id);
+        let can_name_team =
+            teams.is_empty() && matches!(kind, Kind::Schedule | Kind::Policy | Kind::TeamChannel);
+        let (verb, hint) = match (existed, can_name_team) {
+            _ if self.authorize_existing(self.principal, kind, id).is_err() => ("change", ""),
+            (true, true) => ("move", " out of its team"),
+            (true, false) => ("move", ""),
+            (false, true) => ("create", " without `--team`"),
+            (false, false) => ("create", ""),
+        };
+        require(self.old, self.principal, &(self.action(verb, kind, id) + hint), |caller| {
+            self.authorize_existing(caller, kind, id)?;
+            authorize(self.old, caller, Configure, &teams)
+        })
     }
 
     fn check_existing(&self, verb: &str, kind: Kind, id: ObjectId) -> Result<(), Rejection> {
+        require(self.old, self.principal, &self.action(verb, kind, id), |caller| {
+            self.authorize_existing(caller, kind, id)
+        })
+    }
+
+    fn authorize_existing(&self, caller: Principal, kind: Kind, id: ObjectId) -> Result<(), Denial> {
         if self.old.object(kind, id).is_none() {
             return Ok(());
         }
-        let action = self.action(verb, kind, id);
         // Using another team's object gives a protected team a veto, but no permission to change it.
-        let groups = [self.old.owners(kind, id), self.old.affected_teams(kind, id)];
-        let check =
-            |principal| groups.iter().try_for_each(|teams| authorize(self.old, principal, Configure, teams));
-        check(self.principal).map_err(|denial| {
-            let reason = denial.explain_shared(self.old, &action, |helper| check(helper).is_ok());
-            Rejection::Denied { reason: reason.into() }
-        })
+        authorize(self.old, caller, Configure, &self.old.owners(kind, id))?;
+        authorize(self.old, caller, Configure, &self.old.affected_teams(kind, id))
     }
 
     fn check_team(&self, id: TeamId) -> Result<(), Rejection> {
         let old = self.old.teams.get(&id);
         let new = self.new.teams.get(&id);
-        let verb = if old.is_some() { "change" } else { "create" };
-        self.require(Configure, &Teams::from([id]), &self.action(verb, Kind::Team, id.object_id()))?;
-        if old.zip(new).is_some_and(|(old, new)| !old.active_members().eq(new.active_members())) {
-            // Other teams' policies may page this team.
-            self.check_existing("change the members of", Kind::Team, id.object_id())?;
-        }
+        // Moves come first, because their denials name people whom both teams allow.
         for policy in added_or_removed(old.map(|team| &*team.policies), new.map(|team| &*team.policies)) {
             self.check_owners(Kind::Policy, policy.object_id())?;
             self.check_targets(policy)?;
         }
         for schedule in added_or_removed(old.map(|team| &*team.schedules), new.map(|team| &*team.schedules)) {
             self.check_owners(Kind::Schedule, schedule.object_id())?;
+        }
+        let verb = if old.is_some() { "change" } else { "create" };
+        self.require(Configure, &Teams::from([id]), &self.action(verb, Kind::Team, id.object_id()))?;
+        if old.zip(new).is_some_and(|(old, new)| !old.active_members().eq(new.active_members())) {
+            // Other teams' policies may page this team.
+            self.check_existing("change the members of", Kind::Team, id.object_id())?;
         }
         Ok(())
     }

@@ -81,8 +81,9 @@ pub(crate) fn check_since(draft: &Draft, before: &Savepoint, command: &Command) 
 fn check_incident(state: &State, principal: Principal, number: IncidentNumber) -> Result<(), Rejection> {
     // The operation itself reports an unknown incident.
     let Some(incident) = state.incidents.get(&number) else { return Ok(()) };
-    authorize_incident(state, principal, incident)
-        .map_err(|denial| denied(state, denial, &format!("change incident #{number}")))
+    require(state, principal, &format!("change incident #{number}"), |caller| {
+        authorize_incident(state, caller, incident)
+    })
 }
 
 /// The sender of a page may resolve it. Acknowledging it would leave it open without paging anyone.
@@ -112,9 +113,8 @@ fn check_merge(
     if state.is_trusted_by(target.policy, &teams) {
         return Ok(());
     }
-    authorize(state, principal, Access::Respond, &teams).map_err(|denial| {
-        denied(state, denial, &format!("merge incident #{source} into another team's incident"))
-    })
+    let action = format!("merge incident #{source} into another team's incident");
+    require(state, principal, &action, |caller| authorize(state, caller, Access::Respond, &teams))
 }
 
 /// Anyone may page a team, but an open incident with a heartbeat's key would keep that heartbeat from paging.
@@ -123,10 +123,22 @@ fn check_incident_key(state: &State, principal: Principal, new: &NewIncident) ->
     if !heartbeats.any(|heartbeat| new.incident_key == Some(DedupKey::for_heartbeat(heartbeat.id))) {
         return Ok(());
     }
-    authorize(state, principal, Access::Respond, &state.service_teams(new.service))
-        .map_err(|denial| denied(state, denial, "use a heartbeat's incident key"))
+    let teams = state.service_teams(new.service);
+    require(state, principal, "use a heartbeat's incident key", |caller| {
+        authorize(state, caller, Access::Respond, &teams)
+    })
 }
 
-fn denied(state: &State, denial: Denial, action: &str) -> Rejection {
-    Rejection::Denied { reason: denial.explain(state, action).into() }
+/// Runs a permission check. A denial suggests only people who would pass the same check, because a member of one team
+/// may be denied by another.
+fn require(
+    state: &State,
+    principal: Principal,
+    action: &str,
+    check: impl Fn(Principal) -> Result<(), Denial>,
+) -> Result<(), Rejection> {
+    check(principal).map_err(|denial| {
+        let reason = denial.explain_shared(state, action, |helper| check(helper).is_ok());
+        Rejection::Denied { reason: reason.into() }
+    })
 }

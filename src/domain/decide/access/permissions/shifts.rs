@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 
-use super::denied;
+use super::require;
 use crate::access::Access;
 use crate::command::{Operation, Rejection};
 use crate::id::{ScheduleId, UserId};
@@ -76,10 +76,10 @@ pub(super) fn check_time_off(state: &State, principal: Principal, user: UserId) 
     if principal.user == Some(user) {
         return Ok(());
     }
-    authorize(state, principal, Access::Configure, &state.teams_paging(user)).map_err(|denial| {
-        let name = state.user_name(user).map_or("this user", |name| name);
-        denied(state, denial, &format!("change time off for {name}, who can do so themselves"))
-    })
+    let name = state.user_name(user).map_or("this user", |name| name);
+    let action = format!("change time off for {name}, who can do so themselves");
+    let teams = state.teams_paging(user);
+    require(state, principal, &action, |caller| authorize(state, caller, Access::Configure, &teams))
 }
 
 struct Caller<'a> {
@@ -95,8 +95,12 @@ impl Caller<'_> {
         is_own_change: impl Fn(&Schedule, UserId) -> bool,
     ) -> Result<(), Rejection> {
         let Some(schedule) = self.state.schedules.get(&id) else { return Ok(()) };
-        authorize_shifts(self.state, self.principal, id, |user| is_own_change(schedule, user))
-            .map_err(|denial| denied(self.state, denial, &format!("change shifts in `{}`", schedule.name)))
+        require(self.state, self.principal, &format!("change shifts in `{}`", schedule.name), |caller| {
+            // Finding out whose shift it is can be expensive, so it is not done for everyone who might help.
+            authorize_shifts(self.state, caller, id, |user| {
+                caller == self.principal && is_own_change(schedule, user)
+            })
+        })
     }
 
     fn check_offer(&self, offer: &Offer) -> Result<(), Rejection> {
