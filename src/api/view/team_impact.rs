@@ -225,9 +225,8 @@ fn newly_shared(before: &State, after: &State, id: PolicyId) -> Vec<String> {
     let Some(policy) = after.policies.get(&id).filter(|_| !protecting.is_empty()) else { return Vec::new() };
     let line = |kind: Kind, target: ObjectId| {
         let name = after.object(kind, target)?.name();
-        let was_protected = protecting.is_subset(&before.protected(before.affected_teams(kind, target)));
-        let others = &after.affected_teams(kind, target) - &protecting;
-        (!was_protected && !others.is_empty()).then(|| {
+        let others = after.teams_locked_out(before, id, kind, target);
+        (!others.is_empty()).then(|| {
             format!(
                 "{} `{name}` is shared with {}; changing it now needs permission in {}",
                 kind.names().label,

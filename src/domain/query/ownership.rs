@@ -96,6 +96,16 @@ impl State {
         teams
     }
 
+    /// Returns the other teams whose control of this object has been limited since `before`, because it is now used
+    /// by a protected team's `policy`.
+    pub fn teams_locked_out(&self, before: &Self, policy: PolicyId, kind: Kind, id: ObjectId) -> Teams {
+        let protecting = self.protected(self.policy_teams(policy));
+        if protecting.is_empty() || protecting.is_subset(&before.protected(before.affected_teams(kind, id))) {
+            return Teams::new();
+        }
+        &self.affected_teams(kind, id) - &protecting
+    }
+
     pub fn has_protected_teams(&self) -> bool {
         self.teams.values().any(|team| team.is_protected())
     }

@@ -264,6 +264,20 @@ fn team_hears_when_another_teams_protection_locks_its_schedule() {
 }
 
 #[test]
+fn team_hears_when_a_protected_team_starts_to_page_its_schedule() {
+    for command in ["level add platform schedule/payments", "create backup schedule/payments --team platform"]
+    {
+        let office = office();
+        office.run(&format!("pd team set platform --default-role observer; as mia pd policy {command}"));
+        assert_contains_all(
+            &office.wait_for_email("pat", "Team payments: mia"),
+            &["that you share with platform"],
+        );
+        assert_contains_all(&office.run("as pat pd audit --team payments --limit 1"), &["mia"]);
+    }
+}
+
+#[test]
 fn denial_that_involves_two_teams_names_only_people_whom_both_allow() {
     let office = protected_office();
     office

@@ -62,6 +62,7 @@ pub(crate) fn record(draft: &mut Draft, before: &Savepoint, command: &Command) {
         if let Subject::Object(Kind::Team, id) = subject {
             teams.extend(teams_affected_by_protection(old, &draft.state, id.into()));
         }
+        teams.extend(object.iter().flat_map(|id| teams_locked_out_by(old, &draft.state, *id)));
         let teams = Vec::from_iter(teams);
         let change =
             Change { number, at, actor, made_by, action, kind, object, name, fields, teams, is_global };
@@ -80,6 +81,19 @@ fn teams_affected_by_protection(old: &State, new: &State, id: TeamId) -> Teams {
     }
     for schedule in &team.schedules {
         teams.extend(new.affected_teams(Kind::Schedule, schedule.object_id()));
+    }
+    teams
+}
+
+/// If `changed` is a protected team or one of its policies, returns the teams whose objects it has started to use.
+pub(super) fn teams_locked_out_by(old: &State, new: &State, changed: ObjectId) -> Teams {
+    let team = new.teams.get(&TeamId::from(changed));
+    let policies = team.map_or_else(|| vec![changed.into()], |team| team.policies.clone());
+    let mut teams = Teams::new();
+    for policy in policies.iter().filter_map(|id| new.policies.get(id)) {
+        teams.extend(
+            policy.dependencies().flat_map(|(kind, id)| new.teams_locked_out(old, policy.id, kind, id)),
+        );
     }
     teams
 }

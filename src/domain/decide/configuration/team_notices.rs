@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use pd_base::kind::Kind;
 
+use super::audit::teams_locked_out_by;
 use crate::access::actor::Actor;
 use crate::command::{Command, Operation};
 use crate::decide::draft::Draft;
@@ -68,15 +69,16 @@ pub(crate) fn notify(draft: &mut Draft, before: &State, command: &Command) {
 fn changes_by_team<'a>(old: &State, new: &'a State, author: Principal) -> BTreeMap<TeamId, Vec<&'a Change>> {
     let mut by_team: BTreeMap<TeamId, Vec<&Change>> = BTreeMap::new();
     for change in (old.audit_total + 1..=new.audit_total).filter_map(|number| new.audit.get(number)) {
-        if !affects_paging(change)
-            || only_adds_objects(old, new, change)
-            || is_own_calendar(old, new, change, author)
+        // Even a new policy matters to a team that can no longer change what the policy uses.
+        let mut teams = change.object.map(|id| teams_locked_out_by(old, new, id)).unwrap_or_default();
+        if affects_paging(change)
+            && !only_adds_objects(old, new, change)
+            && !is_own_calendar(old, new, change, author)
         {
-            continue;
-        }
-        let mut teams: Teams = change.teams.iter().copied().collect();
-        if change.is_global {
-            teams.extend(teams_in_global_scope(old, new, change));
+            teams.extend(&change.teams);
+            if change.is_global {
+                teams.extend(teams_in_global_scope(old, new, change));
+            }
         }
         for team in teams {
             by_team.entry(team).or_default().push(change);

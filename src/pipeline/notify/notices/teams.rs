@@ -3,8 +3,9 @@
 use pd_base::encoding::shell_quote;
 use pd_base::kind::Kind;
 use pd_base::text::{count_of, some_of};
-use pd_domain::id::MaintenanceWindowId;
+use pd_domain::id::{MaintenanceWindowId, TeamId};
 use pd_domain::notification::notice::OutsideChange;
+use pd_domain::query::ownership::Teams;
 use pd_domain::service::Service;
 use pd_domain::span::Span;
 use pd_domain::system::audit::{AuditAction, Change, Field};
@@ -23,13 +24,10 @@ impl Writer<'_> {
         let what =
             change.map_or("someone changed its configuration".to_owned(), |change| self.summarize(change));
         let mut lines = change.map(|change| self.change_details(change)).unwrap_or_default();
-        if let Some(change) = change
-            && change.object != Some(outside.team.object_id())
-            && change.fields.iter().any(|field| &*field.name == "default_role")
-        {
+        if let Some(other) = change.and_then(|change| self.protecting_team(change, outside.team)) {
             lines.push(format!(
                 "This affects who may change the schedules, policies and channels that you share with {}.",
-                change.name
+                self.name::<Team>(other)
             ));
         }
         if outside.more > 0 {
@@ -42,6 +40,22 @@ impl Writer<'_> {
         lines.push(format!("For details, run: pd audit --team {}", shell_quote(&team)));
         let url = Some(self.context.links.url(&format!("/app/teams/{}", outside.team)));
         NoticeText { headline: format!("Team {team}: {what}"), lines, url }
+    }
+
+    /// Returns the other team whose protection the change is about, if there is one.
+    fn protecting_team(&self, change: &Change, own: TeamId) -> Option<TeamId> {
+        let id = change.object?;
+        let has_field = |name| change.fields.iter().any(|field| &*field.name == name);
+        let teams = if has_field("default_role") {
+            Teams::from([id.into()])
+        } else if change.is_about(Kind::Policy) {
+            self.state.protected(self.state.policy_teams(id.into()))
+        } else if has_field("policies") {
+            self.state.protected(Teams::from([id.into()]))
+        } else {
+            Teams::new()
+        };
+        teams.first().copied().filter(|_| !teams.contains(&own))
     }
 
     fn summarize(&self, change: &Change) -> String {
