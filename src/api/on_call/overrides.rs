@@ -220,8 +220,10 @@ pub(crate) fn remaining_shift(
     user: UserId,
     at: Option<Timestamp>,
 ) -> Result<Vec<Span>, Error> {
-    let future = Span { start: cx.deps().clock.now().whole_second(), ..Span::ALWAYS };
-    let start = future.start.max(at.unwrap_or(future.start));
+    let now = cx.deps().clock.now();
+    let future = Span { start: now.whole_second(), ..Span::ALWAYS };
+    // Search from the exact time, or an override that was removed within this second would be found.
+    let start = now.max(at.unwrap_or(now));
     let range = Span { start, end: start.plus(SHIFT_LOOKAHEAD) };
     check_cost(cx.state.render_cost(schedule.id, range))?;
     let turn = cx.state.resolve_schedule(schedule).turn_of(user, range);

@@ -238,3 +238,13 @@ fn manager_can_only_invite_new_users_with_lower_roles() {
     let invitation = link(&office.wait_for_email("eva", "invited you"), "/login/");
     office.run(&format!("as eva pd login {invitation}; as eva pd me"));
 }
+
+#[test]
+fn cover_request_right_after_undoing_an_override_is_for_the_next_shift() {
+    let office = office();
+    let output = as_cleo(
+        &office,
+        "override create primary --user cleo --for 1h; as cleo pd undo; as cleo pd cover ask",
+    );
+    assert_contains_all(&output, &["to cover for cleo in primary", "Mon 14 Jan"]);
+}
