@@ -366,7 +366,7 @@ fn unacknowledged(reason: UnacknowledgeReason, by: &str) -> String {
             "Triggered again because an alert is still firing, although the incident was resolved during a database outage".to_owned()
         }
         UnacknowledgeReason::UrgencyRaised => {
-            "Triggered again because a more severe event raised the urgency".to_owned()
+            "Triggered again because a more severe event arrived".to_owned()
         }
         UnacknowledgeReason::Requested => format!("Unacknowledged by {by}"),
     }
@@ -399,7 +399,7 @@ pub(crate) fn escalation_cause(
 ) -> String {
     match (reason, entry.agent) {
         (EscalateReason::Requested, Agent::Integration(_)) if !follows_new_policy(incident, entry) => {
-            "the urgency was raised".to_owned()
+            "a more severe event arrived".to_owned()
         }
         _ => escalation_reason(reason, level, by),
     }

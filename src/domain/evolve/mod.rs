@@ -51,7 +51,7 @@ pub use timeline::TIMELINE_MAX;
 /// the fact.
 pub fn evolve(state: &mut State, fact: &Fact) {
     legacy::before_incidents_fact(state, fact);
-    response::record_handler(state, fact);
+    response::track_handlers(state, fact);
     match *fact {
         Fact::Founded { id_key, at, fallback_user } => account::create(state, id_key, at, fallback_user),
         Fact::LastResortChosen { user } => {

@@ -347,7 +347,7 @@ pub enum UnacknowledgeReason {
     ShiftEnded,
     /// Events replayed from an outage buffer showed that the alert had resolved and then fired again.
     FiredAgain,
-    /// Either an event raised the urgency during a snooze, or the urgency was raised and the resulting reminder
+    /// A more severe event ended a snooze or an outsider's acknowledgment, or the reminder about such an event
     /// reached no one. Since format 8.
     UrgencyRaised,
 }

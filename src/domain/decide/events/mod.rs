@@ -261,10 +261,17 @@ fn apply_severity(
     rules::record_severity(draft, number, evaluated);
     urgency::record_severity(draft, number, alert, severity);
     let service = &evaluated.service;
-    if service.urgency(previous, draft.now) != service.urgency(Some(severity), draft.now) {
-        urgency::raise_for_moved_alert(draft, number, service, Agent::Integration(from));
+    let by = Agent::Integration(from);
+    if service.urgency(Some(severity), draft.now) == Urgency::High {
+        if evaluated.paging != PagingDecision::Suppress && urgency::return_to_team(draft, number, service, by)
+        {
+            return true;
+        }
+        if service.urgency(previous, draft.now) == Urgency::Low {
+            urgency::raise_for_moved_alert(draft, number, service, by);
+        }
     }
-    urgency::raise(draft, number, before, severity, Agent::Integration(from));
+    urgency::raise(draft, number, before, severity, by);
     true
 }
 

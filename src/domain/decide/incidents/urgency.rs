@@ -162,8 +162,36 @@ pub(crate) fn raise(
     true
 }
 
+/// Returns a protected team's incident to its first level if outsiders have handled it, and returns whether it did.
+/// Call this when one of the `service`'s alerts gets worse and is urgent. An incident on another team's policy stays there.
+pub(crate) fn return_to_team(
+    draft: &mut Draft,
+    number: IncidentNumber,
+    service: &Service,
+    by: Agent,
+) -> bool {
+    let Some(incident) = draft.open_incident(number).cloned() else { return false };
+    let state = &draft.state;
+    if state.may_receive_alerts(number, service)
+        || !state.is_trusted_by(incident.policy, &state.service_teams(service.id))
+    {
+        return false;
+    }
+    let at = draft.now;
+    if incident.urgency == Urgency::Low {
+        set_high(draft, &incident, by);
+    }
+    if incident.hold.is_some() {
+        draft.emit(Fact::IncidentReleased { number, reason: ReleaseReason::Joined, at });
+    } else if !acknowledgement::end_acknowledgement(draft, number, by, UnacknowledgeReason::UrgencyRaised) {
+        draft.emit(Fact::PagesRecalled { number, reason: CancelReason::UrgencyRaised, at });
+    }
+    escalation::enter_level(draft, number, 1, 0, EscalateReason::Requested, by);
+    true
+}
+
 /// Pages for an alert that has become urgent on its own `service`, if its incident no longer follows that service:
-/// the alert was merged into another service's incident, or a protected team's incident was handed to others.
+/// the alert was merged into another service's incident, or a protected team's incident was reassigned to another team.
 pub(crate) fn raise_for_moved_alert(draft: &mut Draft, number: IncidentNumber, service: &Service, by: Agent) {
     let Some(incident) = draft.open_incident(number).cloned() else { return };
     if !draft.state.has_format_8() || !incident.scopes().any(|(id, _)| id == service.id) {
@@ -181,21 +209,9 @@ pub(crate) fn raise_for_moved_alert(draft: &mut Draft, number: IncidentNumber, s
     }
     if has_left_team && incident.hold.is_some() {
         hold::release_and_page(draft, &incident, ReleaseReason::Joined);
-    } else if has_left_team && bypasses_on_call(draft, &incident, service) {
-        acknowledgement::end_acknowledgement(draft, number, by, UnacknowledgeReason::UrgencyRaised);
-        escalation::enter_level(draft, number, 1, 0, EscalateReason::Requested, by);
     } else {
         notify_of_higher_severity(draft, &incident, by);
     }
-}
-
-/// Whether the incident is on a policy of the service's team, but would not notify anyone whom that policy chose.
-fn bypasses_on_call(draft: &Draft, incident: &Incident, service: &Service) -> bool {
-    let acknowledgers = acknowledgement::acknowledgers(incident);
-    let is_acknowledged_by_others = !acknowledgers.is_empty()
-        && !incident.assignments.iter().any(|assignment| acknowledgers.contains(&assignment.user));
-    (incident.escalation.by_hand || is_acknowledged_by_others)
-        && draft.state.is_trusted_by(incident.policy, &draft.state.service_teams(service.id))
 }
 
 fn set_high(draft: &mut Draft, incident: &Incident, by: Agent) {

@@ -86,8 +86,10 @@ pub(super) fn reconcile(ours: Option<&Incident>, theirs: &Incident) -> Reconcile
     for entry in only_loser.iter().filter(|entry| !timelines::is_superseded(entry, only_winner)) {
         copy_edit(&mut incident, loser, entry);
     }
-    for user in &loser.handled_by {
-        incident.add_handler(*user);
+    if !only_loser.is_empty() {
+        for user in &loser.handled_by {
+            incident.add_handler(*user);
+        }
     }
     if became_urgent(winner, only_winner, loser) {
         incident.urgency = winner.urgency;

@@ -11,7 +11,7 @@ use crate::decide::tests::script_steps::{service_id, set_event_fields, set_up};
 use crate::decide::tests::world::World;
 use crate::event::EventAction;
 use crate::fact::Fact;
-use crate::id::IncidentNumber;
+use crate::id::{IncidentNumber, UserId};
 use crate::user::Urgency;
 use crate::user::team::TeamRole;
 
@@ -32,8 +32,9 @@ enum Action {
     Undo,
 }
 
+const ACKNOWLEDGE: Action = Action::Status(StatusChange::Acknowledged);
 const HELPER_ACTIONS: [Action; 13] = [
-    Action::Status(StatusChange::Acknowledged),
+    ACKNOWLEDGE,
     Action::Status(StatusChange::Triggered),
     Action::Status(StatusChange::Resolved),
     Action::Snooze,
@@ -117,18 +118,24 @@ fn world_with_helper(severities: [&str; 2], snoozed: [bool; 2]) -> World {
     world
 }
 
-/// Whether the worsening urgently notifies someone on the team's escalation policy.
+/// Sends a critical event, and returns who is notified with high urgency.
+fn paged_by_critical(world: &mut World, key: &str) -> Vec<UserId> {
+    let facts = send(world, EventAction::Trigger, key, ALERTS[0], "critical");
+    let recipient = |fact: &Fact| match fact {
+        Fact::UserPaged(page) if page.urgency == Urgency::High => Some(page.recipient.assume_user()),
+        _ => None,
+    };
+    facts.iter().filter_map(recipient).collect()
+}
+
+/// Whether the worsening pages the member, who is on call at the first level.
 fn pages_team(world: &mut World, worsening: Worsening) -> bool {
     let [first, _] = ALERTS;
     if worsening == Worsening::RecoversAndFiresAgain {
         send(world, EventAction::Resolve, first, first, "");
     }
     let key = if worsening == Worsening::NewAlertInGroup { "new" } else { first };
-    let facts = send(world, EventAction::Trigger, key, first, "critical");
-    facts.iter().any(|fact| {
-        matches!(fact, Fact::UserPaged(page)
-            if page.urgency == Urgency::High && page.recipient.assume_user() != world.user("mal"))
-    })
+    paged_by_critical(world, key).contains(&world.user("ann"))
 }
 
 proptest! {
@@ -175,5 +182,25 @@ fn flapping_alert_stays_snoozed_if_a_member_or_the_on_call_user_snoozed_it() {
         world.accepts(MEMBER, Action::Escalate.operation(&world, 1));
         world.accepts(user, Action::Snooze.operation(&world, 1));
         assert_eq!(pages_team(&mut world, Worsening::RecoversAndFiresAgain), is_paged, "{user:?}");
+    }
+}
+
+#[test]
+fn incident_returns_to_the_team_once_however_many_of_its_alerts_get_worse() {
+    for severity in ["warning", "error"] {
+        for action in [ACKNOWLEDGE, Action::Snooze, Action::Escalate] {
+            let mut world = world_with_helper([severity; 2], [false; 2]);
+            send(&mut world, EventAction::Trigger, "refunds", ALERTS[0], severity);
+            world.accepts(OUTSIDER, action.operation(&world, 1));
+            assert_eq!(
+                paged_by_critical(&mut world, ALERTS[0]),
+                [world.user("ann")],
+                "{severity} {action:?}"
+            );
+            world.accepts(MEMBER, ACKNOWLEDGE.operation(&world, 1));
+            for key in ["refunds", "new"] {
+                assert_eq!(paged_by_critical(&mut world, key), [], "{severity} {action:?} {key}");
+            }
+        }
     }
 }
