@@ -267,9 +267,7 @@ fn apply_severity(
         {
             return true;
         }
-        if service.urgency(previous, draft.now) == Urgency::Low {
-            urgency::raise_for_moved_alert(draft, number, service, by);
-        }
+        urgency::raise_for_moved_alert(draft, number, service, previous, by);
     }
     urgency::raise(draft, number, before, severity, by);
     true

@@ -190,9 +190,15 @@ pub(crate) fn return_to_team(
     true
 }
 
-/// Pages for an alert that has become urgent on its own `service`, if its incident no longer follows that service:
+/// Pages for an alert that got worse and is urgent on its own `service`, if its incident no longer follows that service:
 /// the alert was merged into another service's incident, or a protected team's incident was reassigned to another team.
-pub(crate) fn raise_for_moved_alert(draft: &mut Draft, number: IncidentNumber, service: &Service, by: Agent) {
+pub(crate) fn raise_for_moved_alert(
+    draft: &mut Draft,
+    number: IncidentNumber,
+    service: &Service,
+    previous: Option<Severity>,
+    by: Agent,
+) {
     let Some(incident) = draft.open_incident(number).cloned() else { return };
     if !draft.state.has_format_8() || !incident.scopes().any(|(id, _)| id == service.id) {
         return;
@@ -200,8 +206,14 @@ pub(crate) fn raise_for_moved_alert(draft: &mut Draft, number: IncidentNumber, s
     let is_low = incident.urgency == Urgency::Low;
     // Another team's snooze or hold must not silence the alert, even if their incident was urgent all along.
     let has_left_team = !draft.state.may_receive_alerts(number, service);
-    let is_merged_into_low = is_low && incident.service != service.id;
-    if !has_left_team && !is_merged_into_low {
+    let is_silenced = is_low || incident.snoozed || incident.hold.is_some();
+    let is_newly_urgent = service.urgency(previous, draft.now) == Urgency::Low;
+    let must_page = if has_left_team {
+        is_newly_urgent || is_silenced
+    } else {
+        is_newly_urgent && is_low && incident.service != service.id
+    };
+    if !must_page {
         return;
     }
     if is_low || was_urgency_set_manually(&incident) {

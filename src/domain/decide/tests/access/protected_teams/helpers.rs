@@ -204,3 +204,14 @@ fn incident_returns_to_the_team_once_however_many_of_its_alerts_get_worse() {
         }
     }
 }
+
+#[test]
+fn worse_alert_ends_a_snooze_on_another_teams_policy() {
+    for severity in ["warning", "error"] {
+        let mut world = world_with_helper([severity; 2], [false; 2]);
+        for action in [Action::Reassign("infra"), Action::Snooze] {
+            world.accepts(OUTSIDER, action.operation(&world, 1));
+        }
+        assert_eq!(paged_by_critical(&mut world, ALERTS[0]), [world.user("mal")], "{severity}");
+    }
+}
