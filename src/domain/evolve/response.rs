@@ -12,43 +12,48 @@ use crate::id::{IncidentNumber, UserId};
 use crate::incident::conference_bridge::ConferenceBridge;
 use crate::incident::responder::{Responder, ResponderReply};
 use crate::incident::status_update::{LATE_UPDATES_MAX, LateUpdate};
-use crate::incident::{EscalateReason, Incident, LogEntryKind};
+use crate::incident::{EscalateReason, Incident, LogEntryKind, Status};
 use crate::state::State;
 use crate::user::Urgency;
 
 /// Keeps [`Incident::handled_by`] up to date.
 pub(super) fn track_handlers(state: &mut State, fact: &Fact) {
-    match *fact {
-        // An event has restarted the escalation. Of what users did before, only a low urgency could still matter.
-        Fact::LevelEntered {
-            number,
-            level: 1,
-            reason: EscalateReason::Requested,
-            by: Agent::Integration(_),
-            ..
-        } => {
-            if let Some(incident) =
-                state.incidents.get_mut(&number).filter(|incident| incident.urgency == Urgency::High)
-            {
-                Arc::make_mut(incident).handled_by.clear();
-            }
-        }
-        Fact::IncidentAcknowledged { number, by: Agent::User(user), .. }
-        | Fact::IncidentSnoozed { number, by: Agent::User(user), .. }
-        | Fact::IncidentAssigned { number, by: Agent::User(user), .. }
-        | Fact::LevelEntered { number, by: Agent::User(user), .. }
-        | Fact::PolicyChanged { number, by: Agent::User(user), .. }
-        | Fact::UrgencyChanged { number, by: Agent::User(user), .. }
-        | Fact::AlertsMoved { to: number, by: Agent::User(user), .. }
-        | Fact::IncidentRestored { number, by: user, .. }
-            if state.has_format_8() =>
-        {
-            if let Some(incident) = state.incidents.get_mut(&number) {
-                Arc::make_mut(incident).add_handler(user);
-            }
-        }
-        _ => {}
+    let (number, by) = match *fact {
+        Fact::IncidentAcknowledged { number, by, .. }
+        | Fact::IncidentSnoozed { number, by, .. }
+        | Fact::IncidentAssigned { number, by, .. }
+        | Fact::LevelEntered { number, by, .. }
+        | Fact::PolicyChanged { number, by, .. }
+        | Fact::UrgencyChanged { number, by, .. }
+        | Fact::AlertsMoved { to: number, by, .. } => (number, by),
+        Fact::IncidentRestored { number, by, .. } => (number, Agent::User(by)),
+        _ => return,
+    };
+    if !state.has_format_8() {
+        return;
     }
+    let Some(incident) = state.incidents.get_mut(&number).map(Arc::make_mut) else { return };
+    if supersedes_handlers(incident, fact) {
+        incident.handled_by.clear();
+    }
+    if let Some(user) = by.user() {
+        incident.add_handler(user);
+    }
+}
+
+/// Whether earlier changes stop mattering, because a user takes over an urgent incident or an event restarts it.
+fn supersedes_handlers(incident: &Incident, fact: &Fact) -> bool {
+    let starts_over = matches!(
+        fact,
+        Fact::IncidentAcknowledged { by: Agent::User(_), .. }
+            | Fact::LevelEntered {
+                level: 1,
+                reason: EscalateReason::Requested,
+                by: Agent::Integration(_),
+                ..
+            }
+    );
+    starts_over && incident.status == Status::Triggered && incident.urgency == Urgency::High
 }
 
 pub(super) fn set_lead(

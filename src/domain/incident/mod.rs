@@ -114,7 +114,7 @@ pub struct Incident {
     pub subscribers: Vec<UserId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub acted: Option<LastActor>,
-    /// The users who have changed how the incident pages since an event last restarted its escalation, sorted by ID.
+    /// The users who have changed how the incident pages since it was last taken over or restarted, sorted by ID.
     /// The timeline cannot tell, because it is trimmed. Since format 8.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub handled_by: Vec<UserId>,

@@ -215,3 +215,15 @@ fn worse_alert_ends_a_snooze_on_another_teams_policy() {
         assert_eq!(paged_by_critical(&mut world, ALERTS[0]), [world.user("mal")], "{severity}");
     }
 }
+
+#[test]
+fn member_takes_over_by_acknowledging_unless_the_helper_lowered_the_urgency() {
+    for (action, is_paged) in [(Action::Assign("ann"), false), (Action::Urgency(Urgency::Low), true)] {
+        for worsening in [Worsening::BecomesCritical, Worsening::NewAlertInGroup] {
+            let mut world = world_with_helper(["error"; 2], [false; 2]);
+            world.accepts(OUTSIDER, action.operation(&world, 1));
+            world.accepts(MEMBER, ACKNOWLEDGE.operation(&world, 1));
+            assert_eq!(pages_team(&mut world, worsening), is_paged, "{action:?} {worsening:?}");
+        }
+    }
+}
