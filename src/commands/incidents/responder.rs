@@ -255,7 +255,10 @@ fn describe_replies(before: &Incident, after: &Incident) -> String {
             state => format!("{name}: {} on {headline}", escape(state)),
         }
     };
-    let lines: Vec<_> = changed(before, after).into_iter().map(describe).collect();
+    let mut lines: Vec<_> = changed(before, after).into_iter().map(describe).collect();
+    if before.status == IncidentStatus::Acknowledged && after.status == IncidentStatus::Triggered {
+        lines.push("  the incident is no longer acknowledged, and is paging again".to_owned());
+    }
     if lines.is_empty() { format!("{headline}: nothing changed") } else { lines.join("\n") }
 }
 

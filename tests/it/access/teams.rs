@@ -126,6 +126,21 @@ fn merged_warning_pages_when_it_becomes_critical() {
 }
 
 #[test]
+fn incident_pages_again_when_the_only_user_who_acknowledged_declines() {
+    let office = protected_office();
+    office.trigger("checkout", "cards fail");
+    office.wait_for_email("pat", "cards fail");
+    office.run("as pat pd responder add 1 mia; as mia pd snooze 1 --for 7d");
+    office.skip_bundling_window();
+    assert_contains_all(&office.run("as mia pd responder decline 1"), &["is paging again"]);
+    office.wait_for_email("pat", "cards fail");
+    office.run(
+        "as pat pd ack 1; as mia pd responder join 1; as mia pd snooze 1; as mia pd responder decline 1",
+    );
+    assert_eq!(status(&office, 1), "acknowledged");
+}
+
+#[test]
 fn snooze_warns_of_auto_resolve_unless_a_protected_team_took_the_incident() {
     let office = protected_office();
     office.run("pd service set network --resolve-after 1h");

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::lead;
+use super::{acknowledgement, lead};
 use crate::access::actor::Agent;
 use crate::command::{CommandOutput, Rejection};
 use crate::decide::check::{self, Errors};
@@ -11,7 +11,7 @@ use crate::decide::paging::{escalation, page};
 use crate::fact::Fact;
 use crate::id::{IncidentNumber, PolicyId, UserId};
 use crate::incident::responder::{Responder, ResponderReply};
-use crate::incident::{Incident, UnreachedReason};
+use crate::incident::{Incident, UnacknowledgeReason, UnreachedReason};
 use crate::notification::purpose::Purpose;
 use crate::user::User;
 
@@ -169,7 +169,19 @@ pub(crate) fn reply(
             if !joined && incident.lead == Some(user) {
                 lead::decline(draft, number, responder);
             }
+            if !joined && draft.state.has_format_8() && is_abandoned_by(&incident, user) {
+                acknowledgement::unacknowledge(draft, number, by, UnacknowledgeReason::Requested);
+            }
             Ok(CommandOutput::Changed)
         }
     }
+}
+
+/// Whether the incident would stay acknowledged with no one working on it if this responder left.
+fn is_abandoned_by(incident: &Incident, user: UserId) -> bool {
+    let is_assigned = |user| incident.assignments.iter().any(|assignment| assignment.user == user);
+    let has_left = |other| other == user || incident.reply_of(other) == Some(ResponderReply::Declined);
+    let acknowledgers = acknowledgement::acknowledgers(incident);
+    acknowledgers.contains(&user)
+        && acknowledgers.into_iter().all(|other| has_left(other) && !is_assigned(other))
 }
