@@ -161,7 +161,7 @@ pub(crate) fn reply(
     let reply = if joined { ResponderReply::Joined } else { ResponderReply::Declined };
     match incident.responders.iter().find(|responder| responder.user == user) {
         None => Err(check::invalid(format!(
-            "you have no responder request for incident #{number}: acknowledge it, or add yourself as a responder"
+            "you have no responder request for incident #{number}: ask its assignee to add you, or add yourself if you may respond to it"
         ))),
         Some(responder) if responder.reply == reply => Ok(CommandOutput::Changed),
         Some(responder) => {

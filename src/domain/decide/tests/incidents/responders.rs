@@ -36,7 +36,7 @@ fn each_requested_responder_is_paged_separately() {
         "silent cid; 0m trigger db; 1m ann ask 1 cid; 2m bob join 1; 3m ann resolve 1; 4m ann ask 1 bob",
         "0m: #1 opened, #1 level 1 ann, page ann
          1m: #1 level 0: NoContactMethod
-         2m: rejected: you have no responder request for incident #1: acknowledge it, or add yourself as a responder
+         2m: rejected: you have no responder request for incident #1: ask its assignee to add you, or add yourself if you may respond to it
          3m: #1 resolved (Requested)
          4m: rejected: incident #1 is already resolved",
     );
