@@ -126,7 +126,7 @@ fn merged_warning_pages_when_it_becomes_critical() {
 }
 
 #[test]
-fn incident_pages_again_when_the_only_user_who_acknowledged_declines() {
+fn incident_pages_again_when_the_user_who_silenced_it_declines() {
     let office = protected_office();
     office.trigger("checkout", "cards fail");
     office.wait_for_email("pat", "cards fail");
@@ -134,10 +134,14 @@ fn incident_pages_again_when_the_only_user_who_acknowledged_declines() {
     office.skip_bundling_window();
     assert_contains_all(&office.run("as mia pd responder decline 1"), &["is paging again"]);
     office.wait_for_email("pat", "cards fail");
-    office.run(
-        "as pat pd ack 1; as mia pd responder join 1; as mia pd snooze 1; as mia pd responder decline 1",
-    );
-    assert_eq!(status(&office, 1), "acknowledged");
+    for (commands, expected) in [
+        ("as mia pd snooze 1 --for 7d; as pat pd snooze 1 --for 1h", "acknowledged"),
+        ("as mia pd snooze 1 --for 7d", "triggered"),
+        ("as mia pd assign 1 --to mia; as mia pd ack 1", "triggered"),
+    ] {
+        office.run(&format!("as mia pd responder join 1; {commands}; as mia pd responder decline 1"));
+        assert_eq!(status(&office, 1), expected, "{commands}");
+    }
 }
 
 #[test]

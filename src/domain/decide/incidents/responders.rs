@@ -11,7 +11,7 @@ use crate::decide::paging::{escalation, page};
 use crate::fact::Fact;
 use crate::id::{IncidentNumber, PolicyId, UserId};
 use crate::incident::responder::{Responder, ResponderReply};
-use crate::incident::{Incident, UnacknowledgeReason, UnreachedReason};
+use crate::incident::{Incident, LogEntryKind, UnacknowledgeReason, UnreachedReason};
 use crate::notification::purpose::Purpose;
 use crate::user::User;
 
@@ -177,11 +177,15 @@ pub(crate) fn reply(
     }
 }
 
-/// Whether the incident would stay acknowledged with no one working on it if this responder left.
+/// Whether the incident is silent only because of this responder, or of others who have already declined.
 fn is_abandoned_by(incident: &Incident, user: UserId) -> bool {
-    let is_assigned = |user| incident.assignments.iter().any(|assignment| assignment.user == user);
     let has_left = |other| other == user || incident.reply_of(other) == Some(ResponderReply::Declined);
     let acknowledgers = acknowledgement::acknowledgers(incident);
-    acknowledgers.contains(&user)
-        && acknowledgers.into_iter().all(|other| has_left(other) && !is_assigned(other))
+    let last_snoozed_by = incident.timeline.iter().rev().find_map(|entry| match entry.what {
+        LogEntryKind::Snoozed { resumed_for, .. } => Some(resumed_for.unwrap_or(entry.agent)),
+        _ => None,
+    });
+    // If the snooze was trimmed from the timeline, it may have been theirs.
+    let is_their_snooze = incident.snoozed && last_snoozed_by.is_none_or(|by| by == Agent::User(user));
+    acknowledgers.contains(&user) && (is_their_snooze || acknowledgers.into_iter().all(has_left))
 }
