@@ -1,6 +1,6 @@
 //! Mock servers that stand in for the providers and hosts that the manual's examples use.
 
-use std::net::TcpListener;
+use std::net::{TcpListener, TcpStream};
 
 use pd_kit::mocks::{http, ntfy, pushover, slack, smtp, teams, telegram, twilio};
 use pd_kit::rig::Rig;
@@ -34,7 +34,7 @@ impl Providers {
             teams: teams::Server::start(),
             receiver: http::Server::start(),
             dead_end,
-            smtp_listener: TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string(),
+            smtp_listener: reserved_address(),
         }
     }
 
@@ -80,4 +80,14 @@ impl Providers {
 
 fn subtable<'t>(table: &'t mut Table, name: &str) -> &'t mut Table {
     table.entry(name).or_insert_with(|| Table::new().into()).as_table_mut().unwrap()
+}
+
+/// Returns an unused address. Closing a connection leaves its port in `TIME_WAIT`, so that the kernel does not give it
+/// to the server's HTTP listener or to another test.
+fn reserved_address() -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    let _client = TcpStream::connect(address).unwrap();
+    drop(listener.accept().unwrap());
+    address.to_string()
 }
