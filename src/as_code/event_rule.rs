@@ -8,6 +8,7 @@ use pd_domain::event::expression::{Condition, Template};
 use pd_domain::event::rule::{Actions, Field, Rule, RuleScope};
 use pd_domain::id::PriorityId;
 use pd_domain::service::Service;
+use pd_domain::system::config_source::ConfigItem;
 use pd_wire::configuration as file;
 
 use super::object::Section;
@@ -16,7 +17,12 @@ use super::text::{format_duration, parse_enum};
 use super::{ConfigContext, Secrets};
 
 /// The section for the global event rules.
-pub(super) const SECTION: Section = Section { export, read, unmanaged: |_| Vec::new() };
+pub(super) const SECTION: Section = Section {
+    export,
+    read,
+    unmanaged: |_| Vec::new(),
+    items: |_, file| file.event_rules.iter().map(|_| ConfigItem::GlobalRules).collect(),
+};
 
 fn export(cx: ConfigContext<'_>, _: Secrets<'_>, file: &mut file::Configuration) {
     file.event_rules = Some(cx.rules(RuleScope::Global));

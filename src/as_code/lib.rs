@@ -57,6 +57,7 @@ use pd_domain::service::heartbeat::Heartbeat;
 use pd_domain::service::maintenance::MaintenanceWindow;
 use pd_domain::state::State;
 use pd_domain::state::tables::InState;
+use pd_domain::system::config_source::ConfigItem;
 use pd_domain::user::User;
 use pd_domain::user::team::Team;
 use pd_pipeline::keyring::Keyring;
@@ -167,6 +168,12 @@ pub fn read(cx: ConfigContext<'_>, mut file: Configuration) -> Result<DesiredCon
         _ => (0, Reverse(0)),
     });
     reader.finish(unmanaged)
+}
+
+/// Returns the existing objects that a file defines, other than users.
+pub fn items_in(cx: ConfigContext<'_>, file: Configuration) -> Vec<ConfigItem> {
+    let mut file = Configuration { users: None, ..file };
+    sections().flat_map(|section| (section.items)(cx, &mut file)).collect()
 }
 
 impl Secrets<'_> {

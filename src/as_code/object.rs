@@ -7,6 +7,7 @@ use pd_base::time::Timestamp;
 use pd_domain::command::desired::{Deletion, Desired};
 use pd_domain::object::fold_name;
 use pd_domain::state::tables::InState;
+use pd_domain::system::config_source::ConfigItem;
 use pd_wire::configuration::Configuration;
 
 use super::reader::{Reader, path_of};
@@ -74,11 +75,12 @@ pub(super) struct Section {
     pub(super) export: fn(ConfigContext<'_>, Secrets<'_>, &mut Configuration),
     pub(super) read: fn(&mut Reader<'_>, &mut Configuration),
     pub(super) unmanaged: fn(&Reader<'_>) -> Vec<Unmanaged>,
+    pub(super) items: fn(ConfigContext<'_>, &mut Configuration) -> Vec<ConfigItem>,
 }
 
 impl Section {
     pub(super) fn of<T: ConfigObject>() -> Self {
-        Self { export: export::<T>, read: read::<T>, unmanaged: unmanaged::<T> }
+        Self { export: export::<T>, read: read::<T>, unmanaged: unmanaged::<T>, items: items::<T> }
     }
 }
 
@@ -126,4 +128,11 @@ fn unmanaged<T: ConfigObject>(reader: &Reader<'_>) -> Vec<Unmanaged> {
         }
     }
     found
+}
+
+fn items<T: ConfigObject>(cx: ConfigContext<'_>, file: &mut Configuration) -> Vec<ConfigItem> {
+    let named =
+        T::LIST(file).iter().flatten().flat_map(|object| T::table(cx.state).with_name(T::NAME(object)));
+    let ids = named.filter(|object| !object.has_ended(cx.now)).map(|object| object.id().into());
+    ids.filter(|id| cx.includes(T::KIND, *id)).map(|id| ConfigItem::Object(T::KIND, id)).collect()
 }

@@ -97,6 +97,11 @@ pub const CHANNEL: Param = param("channel", Text, "A channel to preview, such as
 pub const OVERFLOW: Param = param("overflow", Flag, "Do not truncate shifts to the time range.");
 pub const EARLIEST: Param = param("earliest", Flag, "Only the earliest shift of each user at each level.");
 pub const EDITABLE: Param = param("editable", Flag, "Only overrides that have not ended.");
+pub const FROM_FILE: Param = extension(
+    "from_file",
+    Flag,
+    "Mark the objects as managed by a file, so that the web app warns before edits.",
+);
 pub const IMPORTED: Param =
     extension("imported", Flag, "The overrides come from a migration, so nobody is notified.");
 pub const NEXT_ONCALL_FOR_USER: Param =

@@ -125,6 +125,7 @@ fn incident_facts_replay_to_expected_state() {
             "8/format-incidents.jsonl",
             "8/paging-incidents.jsonl",
             "8/users-incidents.jsonl",
+            "8/sources-incidents.jsonl",
         ],
         &JournalName::incidents(),
     );
@@ -167,6 +168,7 @@ fn incident_snapshots_are_readable() {
     records.extend(lines("7/history-snapshot.jsonl"));
     records.extend(lines("8/format-snapshot.jsonl"));
     records.extend(lines("8/outage-snapshot.jsonl"));
+    records.extend(lines("8/sources-snapshot.jsonl"));
     let parsed: Vec<snapshot::Record> = records.iter().map(|line| parse(line)).collect();
     let reencoded: Vec<Value> = parsed.iter().map(stored).collect();
     let before: Vec<Value> = records.iter().map(|line| parse(line)).collect();
@@ -251,6 +253,7 @@ fn commands_are_readable() {
         "8/archived-commands.jsonl",
         "8/outage-commands.jsonl",
         "8/users-commands.jsonl",
+        "8/sources-commands.jsonl",
     ]
     .iter()
     .flat_map(|file| lines(file))

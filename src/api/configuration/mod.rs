@@ -20,6 +20,7 @@ use pd_domain::id::PriorityId;
 use pd_domain::object::fold_name;
 use pd_domain::query::ownership::Teams;
 use pd_domain::state::State;
+use pd_domain::system::config_source::ConfigSource;
 use pd_domain::user::team::Team;
 use pd_wire::configuration::{Apply, Change, Configuration, Field, Plan, Rename};
 use pd_wire::endpoints;
@@ -97,6 +98,7 @@ async fn apply_team(cx: RequestContext, id: String, request: Apply) -> ApiResult
 async fn apply_for(mut cx: RequestContext, team: Option<&Team>, request: Apply) -> ApiResult<One<Plan>> {
     let dry_run = request.dry_run;
     let expect = request.expect.clone();
+    let file = cx.query.flag("from_file")?.then(|| request.configuration.clone());
     let DryRun { plan, desired, state } = plan(&cx, team, request).await?;
     if dry_run {
         return Ok(One(plan));
@@ -107,6 +109,11 @@ async fn apply_for(mut cx: RequestContext, team: Option<&Team>, request: Apply) 
         ));
     }
     submit_commands(&mut cx, desired, &state).await?;
+    if let Some(file) = file {
+        let now = cx.deps().clock.now();
+        let items = pd_as_code::items_in(config_context(&cx, &cx.state, &priorities(&cx)?, team, now), file);
+        cx.record_source(items, ConfigSource::File).await;
+    }
     Ok(One(Plan { applied: true, ..plan }))
 }
 

@@ -62,6 +62,7 @@ pub struct RequestContext {
     requester: Option<UserId>,
     idempotency_key: Option<Arc<str>>,
     dry_run: Option<DryRun>,
+    pub(crate) is_from_terraform: bool,
 }
 
 impl FromRequestParts<Arc<Api>> for RequestContext {
@@ -92,6 +93,8 @@ impl FromRequestParts<Arc<Api>> for RequestContext {
             requester: None,
             idempotency_key,
             dry_run: request.extensions.get::<DryRun>().cloned(),
+            // Both API clients in PagerDuty's provider send a user agent such as `(linux amd64) Terraform/1.9.0`.
+            is_from_terraform: text("user-agent").is_some_and(|agent| agent.contains("Terraform/")),
             api: api.clone(),
         })
     }

@@ -4,6 +4,7 @@ pub mod auth;
 pub mod body;
 pub mod body_limit;
 pub mod compute_pool;
+mod config_source;
 pub mod context;
 pub(crate) mod dry_run;
 pub(crate) mod listing;

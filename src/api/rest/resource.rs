@@ -1,7 +1,9 @@
 //! Generic handlers to list, get, create, update and delete any kind of configuration object.
 
 use pd_domain::command::Operation;
+use pd_domain::id::ObjectId;
 use pd_domain::state::tables::InState;
+use pd_domain::system::config_source::{ConfigItem, ConfigSource};
 use pd_wire::rest::envelope::{Named, One, Paged};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -65,6 +67,7 @@ pub(crate) async fn create<T: Editable>(
 ) -> ApiResult<One<T::Shown>> {
     let operation = T::edit(&cx, None, new)?;
     let id = cx.submit_new(operation, None, T::KIND.names().label).await?;
+    mark_if_terraform::<T>(&mut cx, id).await;
     Ok(One(shown::<T>(&cx, id.as_str()).await?))
 }
 
@@ -73,8 +76,11 @@ pub(crate) async fn update<T: Editable>(
     id: String,
     One(update): One<T::Body>,
 ) -> ApiResult<One<T::Shown>> {
-    let operation = T::edit(&cx, Some(&*cx.object::<T>(&id)?), update)?;
+    let old = cx.object::<T>(&id)?;
+    let key = old.id().into();
+    let operation = T::edit(&cx, Some(&old), update)?;
     cx.submit(operation, Some(&id)).await?;
+    mark_if_terraform::<T>(&mut cx, key).await;
     Ok(One(shown::<T>(&cx, &id).await?))
 }
 
@@ -88,4 +94,10 @@ async fn shown<T: Resource>(cx: &RequestContext, id: &str) -> Result<T::Shown, E
     let mut shown = cx.object::<T>(id)?.show(&cx.view()?)?;
     T::add_archived(cx, std::slice::from_mut(&mut shown)).await;
     Ok(shown)
+}
+
+async fn mark_if_terraform<T: Resource>(cx: &mut RequestContext, id: ObjectId) {
+    if cx.is_from_terraform {
+        cx.record_source(vec![ConfigItem::Object(T::KIND, id)], ConfigSource::Terraform).await;
+    }
 }

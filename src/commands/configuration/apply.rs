@@ -15,6 +15,7 @@ use pd_client::{Client, Timeouts};
 use pd_wire::configuration::{Apply, Configuration, Plan};
 use pd_wire::endpoint::Endpoint;
 use pd_wire::endpoints::{APPLY, APPLY_ON_CALL, APPLY_TEAM, APPLY_WITHOUT_USERS};
+use pd_wire::param;
 use pd_wire::rest::envelope::One;
 
 use crate::confirmation::Confirmation;
@@ -105,6 +106,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         return Ok(Exit::Ok);
     }
     let mut files = Files::read(&[args.files, args.bare_files].concat())?;
+    files.is_source_of_truth = true;
     for skipped in &files.skipped {
         let file = escape(&skipped.display().to_string());
         session.out.warn(&format!(
@@ -120,6 +122,11 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             Some(lookup::find_for_removal(session, &client, Kind::Team, name).await?.head.id.clone());
     }
     let plan = plan_and_apply(session, &client, &files, options).await?;
+    if plan.changes.is_empty() && !args.dry_run {
+        // Applying the empty plan only marks the objects as managed by a file, so a failure is not worth an error.
+        let empty = Apply { expect: Some(plan.digest.clone()), ..Apply::default() };
+        drop(submit(&client, APPLY, &files, empty).await);
+    }
     Ok(if plan.changes.is_empty() && args.error_unchanged { Exit::Unchanged } else { Exit::Ok })
 }
 
@@ -314,10 +321,13 @@ pub async fn submit(
     options: Apply,
 ) -> anyhow::Result<Plan> {
     let body = Apply { configuration: files.configuration.clone(), ..options };
-    let request = match &files.team {
+    let mut request = match &files.team {
         Some(team) => APPLY_TEAM.send_to(team, body),
         None => endpoint.send(body),
     };
+    if files.is_source_of_truth {
+        request = request.with(param::FROM_FILE, true);
+    }
     let slow_client = client.with_timeouts(Timeouts { attempt: APPLY_TIMEOUT, total: APPLY_TIMEOUT });
     match slow_client.call(&request).await {
         Ok(response) => Ok(response.json::<One<Plan>>()?.0),

@@ -40,6 +40,7 @@ use crate::service::heartbeat::{HeartbeatChange, NewHeartbeat};
 use crate::service::maintenance::WindowChange;
 use crate::span::Span;
 use crate::system::activity::Activity;
+use crate::system::config_source::{ConfigItem, ConfigSource};
 use crate::user::consent::{Address, ConsentChange};
 use crate::user::subscription::WeeklyReport;
 use crate::user::team::TeamChange;
@@ -510,6 +511,11 @@ pub enum Operation {
     /// Choose the role of users who are created without one. `None` restores the built-in defaults.
     SetDefaultUserRole {
         role: Option<Role>,
+    },
+    /// Record where these items are defined. `None` means in `pd` itself. Added in format 8.
+    SetConfigSource {
+        items: Vec<ConfigItem>,
+        source: Option<ConfigSource>,
     },
     /// Make a user's team memberships follow their SSO groups. Only the server submits this.
     SyncTeams {

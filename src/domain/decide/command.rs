@@ -10,7 +10,7 @@ use super::on_call::{history, moved_shifts};
 use crate::access::actor::Actor;
 use crate::command::{Command, CommandOutput, CommandResult, Operation, Rejection, min_format};
 use crate::decide::access::{administrators, credentials, permissions, secrets, sign_in, team_sync, token};
-use crate::decide::configuration::{audit, configure, object, tag, team_notices};
+use crate::decide::configuration::{audit, configure, object, source, tag, team_notices};
 use crate::decide::events::replay;
 use crate::decide::events::rule_commands;
 use crate::decide::incidents::{incident, merge, notes, rating, responders, snooze, status_update, undo};
@@ -330,6 +330,7 @@ pub(crate) fn execute_for(
         Operation::AddDependencies(dependencies) => dependency::add(draft, dependencies),
         Operation::RemoveDependencies(dependencies) => dependency::remove(draft, dependencies),
         Operation::ChangeTags(change) => tag::change(draft, change),
+        Operation::SetConfigSource { items, source } => Ok(source::set(draft, actor, items, *source)),
         Operation::Configure(desired) => configure::configure(draft, by, desired),
     }
 }

@@ -18,6 +18,7 @@ use crate::service::{Integration, Service};
 use crate::span::Span;
 use crate::state::State;
 use crate::state::tables::InState;
+use crate::system::config_source::{ConfigItem, ConfigSource};
 
 /// Inserts or replaces an object.
 pub(super) fn insert<T: InState>(state: &mut State, object: T) {
@@ -241,4 +242,13 @@ pub(super) fn set_handoff_note(state: &mut State, schedule: ScheduleId, note: Op
 pub(super) fn revoke_sign_in_codes(state: &mut State) {
     let without_codes = |known: &SignIns| Arc::new(SignIns { codes: Vec::new(), ..known.clone() });
     state.sign_ins = state.sign_ins.iter().map(|(user, known)| (*user, without_codes(known))).collect();
+}
+
+pub(super) fn set_source(state: &mut State, items: &[ConfigItem], source: Option<ConfigSource>) {
+    for item in items {
+        match source {
+            Some(source) => state.config_sources.insert(*item, source),
+            None => state.config_sources.remove(item),
+        };
+    }
 }

@@ -106,6 +106,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         }
         Fact::ChangeRecorded(ref new) => record_change_event(state, Arc::clone(new)),
         Fact::RequestDecided(ref result) => record_request(state, Arc::clone(result)),
+        Fact::ConfigSourceSet { ref items, source } => config::set_source(state, items, source),
         Fact::Audited(ref new) => recent::record_change(state, new),
 
         Fact::UserCreated(ref user) => users::create(state, user),

@@ -43,6 +43,7 @@ use crate::state::{Account, CommandRecord, Intake, Quarantined, State};
 use crate::system::activity::Disruption;
 use crate::system::audit::Change;
 use crate::system::clock_step::ClockCorrection;
+use crate::system::config_source::{ConfigItem, ConfigSource};
 use crate::system::outage::{HandledTriggers, Reservation, RuleVersion};
 use crate::user::User;
 use crate::user::subscription::WeeklyReport;
@@ -161,6 +162,8 @@ pub enum Record {
     HandledTriggers(HandledTriggers),
     /// These records are written oldest first. Since format 8.
     RuleVersion(RuleVersion),
+    /// Since format 8.
+    ConfigSource(ConfigItem, ConfigSource),
 }
 
 impl Record {
@@ -267,6 +270,7 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
             state.weekly_reports.iter().map(|(user, report)| Record::WeeklyReport(*user, Arc::clone(report))),
         )
         .chain(state.handoff_notes.iter().map(|(id, note)| Record::HandoffNote(*id, Arc::clone(note))))
+        .chain(state.config_sources.iter().map(|(item, source)| Record::ConfigSource(*item, *source)))
         .chain(state.cover_requests.values().cloned().map(Record::CoverRequest))
         .chain(state.late_updates.iter().map(|(id, update)| Record::LateUpdate(*id, Arc::clone(update))))
         .chain(state.history.records().map(Record::History))
@@ -464,6 +468,7 @@ fn insert_record(state: &mut State, record: Record) {
         Record::CoverRequest(request) => _ = state.cover_requests.insert(request.number, request),
         Record::LateUpdate(id, update) => _ = state.late_updates.insert(id, update),
         Record::History(record) => evolve::restore_history(state, record),
+        Record::ConfigSource(item, source) => _ = state.config_sources.insert(item, source),
         Record::HandoffNote(id, note) => _ = state.handoff_notes.insert(id, note),
         Record::WeeklyReport(user, report) => _ = state.weekly_reports.insert(user, report),
         Record::SignIns(user, sign_ins) => _ = state.sign_ins.insert(user, sign_ins),

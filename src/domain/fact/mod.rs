@@ -63,6 +63,7 @@ use crate::service::{Integration, Service};
 use crate::system::activity::{Activity, Disruption};
 use crate::system::audit::Change;
 use crate::system::clock_step::ClockCorrection;
+use crate::system::config_source::{ConfigItem, ConfigSource};
 use crate::system::outage::{HandledTriggers, Reservation};
 use crate::user::subscription::WeeklyReport;
 use crate::user::team::Team;
@@ -959,6 +960,11 @@ pub enum Fact {
         number: u32,
     },
     CoverRequestSet(Arc<CoverRequest>),
+    /// Added in format 8.
+    ConfigSourceSet {
+        items: Vec<ConfigItem>,
+        source: Option<ConfigSource>,
+    },
 }
 
 /// An acknowledge or resolve event that is remembered in case its trigger is read later. See

@@ -158,6 +158,7 @@ impl FactName {
             | Self::EventsUnapplied
             | Self::LastResortChosen
             | Self::DefaultUserRoleSet
+            | Self::ConfigSourceSet
             | Self::ActivityRecorded
             | Self::AssigneeRemoved
             | Self::SignInsChanged

@@ -10,9 +10,10 @@ use crate::id::{
     UserId,
 };
 use crate::incident::Incident;
-use crate::query::access::authorization::Principal;
+use crate::query::access::authorization::{Principal, authorize};
 use crate::service::Service;
 use crate::state::State;
+use crate::system::config_source::ConfigItem;
 use crate::user::team::Team;
 
 pub type Teams = BTreeSet<TeamId>;
@@ -55,6 +56,17 @@ impl State {
         let mut teams = self.owners(kind, id);
         teams.extend(self.dependent_teams(kind, id));
         teams
+    }
+
+    /// Whether the principal may change an existing item. Each change is still authorized by its effects.
+    pub fn may_configure(&self, principal: Principal, item: ConfigItem) -> bool {
+        let allows = |teams: Teams| authorize(self, principal, Access::Configure, &teams).is_ok();
+        match item {
+            ConfigItem::Object(kind, id) => {
+                allows(self.owners(kind, id)) && allows(self.affected_teams(kind, id))
+            }
+            ConfigItem::GlobalRules => allows(Teams::new()),
+        }
     }
 
     fn dependent_teams(&self, kind: Kind, id: ObjectId) -> Teams {

@@ -55,6 +55,7 @@ use crate::service::{Integration, Service};
 use crate::system::activity::Ledger;
 use crate::system::audit::AuditLog;
 use crate::system::clock_step::ClockCorrection;
+use crate::system::config_source::{ConfigItem, ConfigSource};
 use crate::system::outage::Outages;
 use crate::user::subscription::WeeklyReport;
 use crate::user::team::Team;
@@ -189,6 +190,8 @@ pub struct State {
     pub audit: AuditLog,
     /// Total number of configuration changes ever recorded.
     pub audit_total: u64,
+    /// The configuration that comes from a file or from Terraform.
+    pub config_sources: OrdMap<ConfigItem, ConfigSource>,
     pub ledger: Ledger,
     pub outages: Outages,
     /// Requests for shift cover, by number. Contains the latest request, and any request whose shifts are upcoming

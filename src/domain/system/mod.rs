@@ -4,4 +4,5 @@ pub mod activity;
 pub mod audit;
 pub mod budget;
 pub mod clock_step;
+pub mod config_source;
 pub mod outage;

@@ -56,16 +56,19 @@ pub static CHECK_DELETION: Endpoint<Ids, (), ()> =
 /// Applies a configuration. The request is safe to repeat, because changes that are already applied are skipped.
 pub static APPLY: Endpoint<(), Apply, One<Plan>> =
     extension("POST /configuration", Administer, "Apply a configuration")
+        .query(&[FROM_FILE])
         .limit(File)
         .budget(Duration::MAX)
         .repeatable();
 pub static APPLY_ON_CALL: Endpoint<(), Apply, One<Plan>> =
     extension("POST /configuration/on_call", Configure, "Apply on-call configuration")
+        .query(&[FROM_FILE])
         .limit(File)
         .budget(Duration::MAX)
         .repeatable();
 pub static APPLY_WITHOUT_USERS: Endpoint<(), Apply, One<Plan>> =
     extension("POST /configuration/without_users", Configure, "Apply a configuration without users")
+        .query(&[FROM_FILE])
         .limit(File)
         .budget(Duration::MAX)
         .repeatable();

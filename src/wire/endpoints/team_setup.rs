@@ -21,6 +21,7 @@ pub static EXPORT_TEAM: Endpoint<Id, (), One<Configuration>> =
     extension("GET /teams/{id}/configuration", Observe, "Export a team's configuration").slow();
 pub static APPLY_TEAM: Endpoint<Id, Apply, One<Plan>> =
     extension("POST /teams/{id}/configuration", Configure, "Apply a team's configuration")
+        .query(&[FROM_FILE])
         .limit(File)
         .budget(Duration::MAX)
         .repeatable();

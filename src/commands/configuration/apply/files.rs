@@ -23,6 +23,8 @@ pub struct Files {
     pub(crate) configuration: Configuration,
     /// The ID of the team that the files are limited to.
     pub(crate) team: Option<String>,
+    /// Whether the user keeps these files and will apply them again, unlike a configuration that a command builds.
+    pub(crate) is_source_of_truth: bool,
     /// The objects read so far, keyed by kind. Used only while the files are being read.
     lists: BTreeMap<String, Vec<Value>>,
     /// The file that defines each object, keyed by the object's name in error messages, such as `services["api"]`.

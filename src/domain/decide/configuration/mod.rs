@@ -3,5 +3,6 @@
 pub(crate) mod audit;
 pub(crate) mod configure;
 pub(crate) mod object;
+pub(super) mod source;
 pub(crate) mod tag;
 pub(crate) mod team_notices;
