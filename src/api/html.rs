@@ -47,18 +47,20 @@ pub(crate) fn link_headers() -> Headers {
     headers(&POLICY, "no-referrer")
 }
 
-/// Renders a template, replacing Unicode bidirectional controls with visible escape sequences. HTML escaping leaves
-/// these characters alone, and they could reverse the text that follows them.
 pub fn render(page: &impl Template) -> Result<String, String> {
+    page.render().map(escape_bidi_controls).map_err(|error| error.to_string())
+}
+
+/// Replaces Unicode bidirectional controls with visible escape sequences. HTML escaping leaves these characters alone,
+/// and they could reverse the text that follows them.
+pub fn escape_bidi_controls(text: String) -> String {
     let is_bidi_control = |c: char| matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    let html = page.render().map_err(|error| error.to_string())?;
-    if !html.contains(is_bidi_control) {
-        return Ok(html);
+    if !text.contains(is_bidi_control) {
+        return text;
     }
-    Ok(html
-        .chars()
+    text.chars()
         .map(|c| if is_bidi_control(c) { c.escape_unicode().to_string() } else { c.to_string() })
-        .collect())
+        .collect()
 }
 
 /// A page with a single message and an optional button.

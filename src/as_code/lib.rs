@@ -42,7 +42,7 @@ use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 use pd_domain::command::desired::Deletion;
 use pd_domain::event::routing_key::RoutingKey;
-use pd_domain::id::{PriorityId, UserId};
+use pd_domain::id::{ObjectId, PriorityId, UserId};
 use pd_domain::notification::forward::Forward;
 use pd_domain::notification::team_channel::TeamChannel;
 use pd_domain::notification::webhook::WebhookSubscription;
@@ -89,6 +89,8 @@ pub struct ConfigContext<'a> {
     pub now: Timestamp,
     /// The team that the configuration is limited to, or `None` for the whole account.
     pub team: Option<&'a Team>,
+    /// If set, all other existing objects are left out, which makes editing one object fast in a large account.
+    pub only: Option<&'a BTreeSet<ObjectId>>,
 }
 
 /// Returns the file section for a kind of object, or `None` if that kind cannot appear in files.

@@ -49,6 +49,7 @@ impl Sandbox {
             (0..).zip(PRIORITIES).map(|(n, (name, ..))| (name.to_owned(), ID_KEY.priority(n))).collect();
         let cx = ConfigContext {
             team: None,
+            only: None,
             state: &state,
             keyring: &keyring,
             ids: &SystemIds,

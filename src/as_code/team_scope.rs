@@ -32,6 +32,9 @@ impl ConfigContext<'_> {
 
     /// Whether an existing object belongs in the file.
     pub(super) fn includes(self, kind: Kind, id: ObjectId) -> bool {
+        if let Some(only) = self.only {
+            return only.contains(&id);
+        }
         let Some(team) = self.team else { return true };
         // A window that also covers other teams' services belongs in no team's file.
         let services = self.state.windows.get(&MaintenanceWindowId::from(id)).map(|window| &window.services);
@@ -44,11 +47,12 @@ impl ConfigContext<'_> {
 
     /// A team's file prunes neither the team itself nor anything that it shares with another team.
     pub(super) fn may_prune(self, kind: Kind, id: ObjectId) -> bool {
-        self.team.is_none_or(|team| {
-            kind != Kind::Team
-                && self.includes(kind, id)
-                && self.state.affected_teams(kind, id) == Teams::from([team.id])
-        })
+        self.only.is_none()
+            && self.team.is_none_or(|team| {
+                kind != Kind::Team
+                    && self.includes(kind, id)
+                    && self.state.affected_teams(kind, id) == Teams::from([team.id])
+            })
     }
 }
 

@@ -20,6 +20,7 @@ fn read_summary(file: Value) -> String {
     let priorities = BTreeMap::from([("P1".to_owned(), "P000001".parse::<PriorityId>().unwrap())]);
     let cx = ConfigContext {
         team: None,
+        only: None,
         state: &state,
         keyring: &keyring,
         ids: &SystemIds,

@@ -1,23 +1,23 @@
 //! `/configuration`, a `pd` extension. Exports and applies everything that configuration files can contain.
 
 pub(crate) mod audit;
+mod commands;
 mod deletion_check;
+pub mod edit;
 mod pruning;
 mod sso_members;
 pub mod tokens;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use pd_as_code::{ConfigContext, DesiredConfig, Unmanaged, export_marked};
 use pd_base::time::Timestamp;
 use pd_domain::access::Access;
 use pd_domain::access::actor::Agent;
 use pd_domain::command::desired::{Deletion, Desired};
-use pd_domain::command::{CommandOutput, Operation, Rejection};
+use pd_domain::command::{CommandOutput, Rejection};
 use pd_domain::decide::{authorize_configuration, dry_run_configuration, keeps_administrator};
-use pd_domain::id::PriorityId;
-use pd_domain::object::fold_name;
+use pd_domain::id::{ObjectId, PriorityId};
 use pd_domain::query::ownership::Teams;
 use pd_domain::state::State;
 use pd_domain::system::config_source::ConfigSource;
@@ -25,8 +25,8 @@ use pd_domain::user::team::Team;
 use pd_wire::configuration::{Apply, Change, Configuration, Field, Plan, Rename};
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
-use serde::Serialize;
 
+use self::commands::submit_commands;
 use crate::rest::context::RequestContext;
 use crate::rest::error::{ApiResult, Error};
 use crate::routes::Routes;
@@ -35,9 +35,6 @@ use crate::view::team_impact;
 
 /// Number of objects that a dry run processes before it yields to other tasks.
 const STEP: usize = 50;
-/// The approximate maximum size of one command, in bytes. A command's facts must fit in one journal entry.
-const COMMAND_BYTES: usize = 160 << 10;
-const OBJECT_BYTES_MAX: usize = 320 << 10;
 const ERRORS_MAX: usize = 200;
 /// Maps the field names in validation errors to the names used in files.
 const FIELD_NAMES: [(&str, &str); 6] = [
@@ -99,7 +96,7 @@ async fn apply_for(mut cx: RequestContext, team: Option<&Team>, request: Apply) 
     let dry_run = request.dry_run;
     let expect = request.expect.clone();
     let file = cx.query.flag("from_file")?.then(|| request.configuration.clone());
-    let DryRun { plan, desired, state } = plan(&cx, team, request).await?;
+    let DryRun { plan, desired, state } = plan(&cx, Scope { team, ..Scope::default() }, request).await?;
     if dry_run {
         return Ok(One(plan));
     }
@@ -143,7 +140,18 @@ struct DryRun {
     state: State,
 }
 
-async fn plan(cx: &RequestContext, team: Option<&Team>, request: Apply) -> Result<DryRun, Error> {
+/// The part of the account that a configuration describes. By default, this is all of it.
+#[derive(Default)]
+struct Scope<'a> {
+    team: Option<&'a Team>,
+    /// The only existing objects that the configuration stands for.
+    only: Option<&'a BTreeSet<ObjectId>>,
+    /// An object to delete, with its name.
+    deletion: Option<(Deletion, String)>,
+}
+
+async fn plan(cx: &RequestContext, scope: Scope<'_>, request: Apply) -> Result<DryRun, Error> {
+    let Scope { team, only, deletion } = scope;
     // Commands that change a single object apply it in one step, and never show what pruning would do.
     let is_reviewed = request.dry_run || request.expect.is_some();
     let Apply { mut configuration, prune, prune_parts, rename, .. } = request;
@@ -153,7 +161,7 @@ async fn plan(cx: &RequestContext, team: Option<&Team>, request: Apply) -> Resul
     let (renaming, renamed) = rename.map(|rename| renaming(cx, rename)).transpose()?.unzip();
     let (start, renaming) =
         try_changes(cx, (*cx.state).clone(), Vec::from_iter(renaming), &["name".to_owned()], now).await?;
-    let before = config_context(cx, &start, &priorities, team, now);
+    let before = ConfigContext { only, ..config_context(cx, &start, &priorities, team, now) };
     let read = pd_as_code::read(before, configuration).map_err(invalid_configuration)?;
     let DesiredConfig { mut desired, mut names, mut notes, generated_keys, mut unmanaged } = read;
     if prune {
@@ -174,6 +182,10 @@ async fn plan(cx: &RequestContext, team: Option<&Team>, request: Apply) -> Resul
         desired.push(Desired::Gone(object.deletion));
         names.push(format!("{} `{}`", object.kind, object.name));
     }
+    if let Some((deletion, name)) = deletion {
+        desired.push(Desired::Gone(deletion));
+        names.push(name);
+    }
     let (state, desired) = try_changes(cx, start.clone(), desired, &names, now).await?;
     let desired = [renaming, desired].concat();
     // Check the whole plan, because a large one is applied in several commands.
@@ -182,8 +194,10 @@ async fn plan(cx: &RequestContext, team: Option<&Team>, request: Apply) -> Resul
     keeps_administrator(&cx.state, &state, now).map_err(|rejection| {
         invalid_configuration(error_lines(rejection).map(|error| format!("users: {error}")).collect())
     })?;
+    let changed =
+        only.map(|only| state.changed_objects(&start).map(|(_, id)| id).chain(only.clone()).collect());
     // Compare the whole account, so that an object that merely leaves the team is not shown as removed.
-    let before = ConfigContext { team: None, ..before };
+    let before = ConfigContext { team: None, only: changed.as_ref(), ..before };
     let after = ConfigContext { state: &state, ..before };
     let mut changes = Vec::from_iter(renamed);
     changes.extend(pd_as_code::changes(
@@ -277,6 +291,7 @@ fn config_context<'a>(
         address_rules,
         now,
         team,
+        only: None,
     }
 }
 
@@ -344,122 +359,4 @@ fn invalid_configuration(mut errors: Vec<String>) -> Error {
         errors.push(format!("and {more} more"));
     }
     Error::invalid_all(errors)
-}
-
-/// Submits the changes as one command if they are small enough, and otherwise as several. An interrupted request
-/// can be retried, because reapplying the completed parts changes nothing.
-async fn submit_commands(cx: &mut RequestContext, desired: Vec<Desired>, after: &State) -> Result<(), Error> {
-    let team = |team: &Arc<Team>| Ok((fold_name(&team.name), json_size(&**team)?));
-    let parts = split_commands(desired, &after.teams.values().map(team).collect::<Result<_, Error>>()?)?;
-    let total = parts.len();
-    for (done, part) in parts.into_iter().enumerate() {
-        cx.submit_part(Operation::Configure(part)).await.map_err(|error| {
-            if done == 0 {
-                return error;
-            }
-            error.with_line(format!(
-                "{done} of {total} parts were applied before the error; apply the configuration again to continue"
-            ))
-        })?;
-    }
-    Ok(())
-}
-
-fn json_size(value: &impl Serialize) -> Result<usize, Error> {
-    serde_json::to_vec(value).map(|json| json.len()).map_err(|error| Error::internal(error.to_string()))
-}
-
-/// Splits the objects into commands of bounded size. Changing an object that a team owns also changes the team, so
-/// the team's size, given in `teams`, counts toward the command's size.
-fn split_commands(
-    desired: Vec<Desired>,
-    teams: &BTreeMap<String, usize>,
-) -> Result<Vec<Vec<Desired>>, Error> {
-    let mut parts: Vec<Vec<Desired>> = Vec::new();
-    let mut room = 0;
-    // Each team is counted once per command.
-    let mut counted: BTreeSet<String> = BTreeSet::new();
-    for object in desired {
-        let bytes = json_size(&object)?;
-        if bytes > OBJECT_BYTES_MAX {
-            return Err(Error::too_large(format!(
-                "object too large ({bytes} bytes, limit {OBJECT_BYTES_MAX}); split up its event rules"
-            )));
-        }
-        let named = match &object {
-            Desired::Schedule(schedule) => schedule.teams.as_deref(),
-            Desired::Policy(policy) => policy.teams.as_deref(),
-            Desired::TeamParent { team, .. } => Some(std::slice::from_ref(team)),
-            Desired::User(_)
-            | Desired::Dependencies { .. }
-            | Desired::Team(_)
-            | Desired::Service(_)
-            | Desired::Heartbeat(_)
-            | Desired::Rules(_)
-            | Desired::Window(_)
-            | Desired::Shifts { .. }
-            | Desired::Object(_)
-            | Desired::Gone(_)
-            | Desired::Renamed(..) => None,
-        };
-        let named: BTreeSet<String> = named.unwrap_or_default().iter().map(|name| fold_name(name)).collect();
-        let size = |names: &mut dyn Iterator<Item = &String>| -> usize {
-            names.filter_map(|name| teams.get(name)).sum::<usize>() + bytes
-        };
-        let more = size(&mut named.difference(&counted));
-        match parts.last_mut().filter(|_| more <= room) {
-            Some(last) => {
-                last.push(object);
-                room -= more;
-                counted.extend(named);
-            }
-            None => {
-                parts.push(vec![object]);
-                room = COMMAND_BYTES.saturating_sub(size(&mut named.iter()));
-                counted = named;
-            }
-        }
-    }
-    Ok(parts)
-}
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test may fail")]
-
-    use super::*;
-
-    #[test]
-    fn repeated_team_counts_once_toward_command_size() {
-        let policy = |team: &str| {
-            let policy = serde_json::json!({"name": "p", "levels": [], "teams": [team], "change": {}});
-            Desired::Policy(Box::new(serde_json::from_value(policy).unwrap()))
-        };
-        let teams = BTreeMap::from([("web".to_owned(), 100_000), ("db".to_owned(), 100_000)]);
-        let sizes = |names: &[&str]| {
-            let parts = split_commands(names.iter().map(|name| policy(name)).collect(), &teams).unwrap();
-            parts.iter().map(Vec::len).collect::<Vec<_>>()
-        };
-        assert_eq!(sizes(&["web"; 20]), [20]);
-        assert_eq!(sizes(&["web", "Web", "db", "db", "web"]), [2, 2, 1]);
-    }
-
-    #[test]
-    fn changes_are_split_into_bounded_commands_in_order() {
-        let rules = |n: usize| Desired::Rules(vec![rule(n)]);
-        fn rule(n: usize) -> pd_domain::command::desired::DesiredRule {
-            let rule = serde_json::json!({"rule": {"name": "x".repeat(n)}, "route": null});
-            serde_json::from_value(rule).unwrap()
-        }
-        let sizes = |desired: Vec<Desired>| {
-            split_commands(desired, &BTreeMap::new()).unwrap().iter().map(Vec::len).collect::<Vec<_>>()
-        };
-        assert_eq!(sizes(vec![]), Vec::<usize>::new());
-        assert_eq!(sizes(vec![rules(10), rules(10)]), [2]);
-        assert_eq!(sizes(vec![rules(100_000), rules(50_000), rules(50_000), rules(10)]), [2, 2]);
-        assert_eq!(sizes(vec![rules(200_000), rules(10)]), [1, 1]);
-        assert!(split_commands(vec![rules(OBJECT_BYTES_MAX)], &BTreeMap::new()).is_err());
-        let all: Vec<Desired> = (0..50).map(|n| rules(20_000 + n)).collect();
-        assert_eq!(split_commands(all.clone(), &BTreeMap::new()).unwrap().concat(), all);
-    }
 }

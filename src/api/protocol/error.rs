@@ -61,7 +61,7 @@ impl Error {
     }
 
     /// 400: the request is invalid for several reasons.
-    pub(crate) fn invalid_all(errors: Vec<String>) -> Self {
+    pub fn invalid_all(errors: Vec<String>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, code::INVALID, "Invalid Input Provided", errors)
     }
 
@@ -114,7 +114,7 @@ impl Error {
         }
     }
 
-    pub(crate) fn into_errors(self) -> Vec<String> {
+    pub fn into_errors(self) -> Vec<String> {
         self.error.errors
     }
 
@@ -140,7 +140,7 @@ impl Error {
     }
 
     /// 404: the resource does not exist.
-    pub(crate) fn not_found(error: impl Into<String>) -> Self {
+    pub fn not_found(error: impl Into<String>) -> Self {
         Self::new(StatusCode::NOT_FOUND, code::NOT_FOUND, "Not Found", vec![error.into()])
     }
 

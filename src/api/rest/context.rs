@@ -172,7 +172,7 @@ impl RequestContext {
     }
 
     /// Checks the caller's access to something that affects `teams`. `action` completes "you cannot …".
-    pub(crate) fn authorize(&self, needed: Access, teams: &Teams, action: &str) -> Result<(), Error> {
+    pub fn authorize(&self, needed: Access, teams: &Teams, action: &str) -> Result<(), Error> {
         let check = |caller| authorize(&self.state, caller, needed, teams);
         check(self.principal()).map_err(|denial| {
             Error::denied(denial.explain_shared(&self.state, action, |helper| check(helper).is_ok()))

@@ -28,13 +28,15 @@ impl RoleScope {
         let segments: Vec<&str> = path.split('/').skip(1).collect();
         match segments[..] {
             ["incidents"] if route.method == "POST" && path == route.path => Self::Anywhere,
-            ["pages" | "page" | "undo"] | [.., "message_preview"] => Self::Anywhere,
+            ["pages" | "page" | "start" | "undo"] | [.., "message_preview"] => Self::Anywhere,
             ["teams"] | [.., "change_tags" | "preview"] => Self::Account,
             ["event_rules"] | ["calendars", ..] | [.., "absences"] => Self::AccountAndTeam,
             // What leaves a team goes to the account.
             ["teams", _, "escalation_policies" | "schedules", _] if route.method == "DELETE" => {
                 Self::AccountAndTeam
             }
+            // The web app's forms.
+            ["edit" | "delete" | "unmanage", _] | ["import", "rota"] => Self::Team,
             [collection, ..] if TEAM_COLLECTIONS.contains(&collection) => Self::Team,
             _ => Self::Account,
         }

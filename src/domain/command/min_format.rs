@@ -42,9 +42,10 @@ impl Operation {
             Self::CreateIntegration { integration, .. } if has_key_scope(&integration.setup) => FORMAT_8,
             Self::UpdateIntegration { setup, .. } if has_key_scope(setup) => FORMAT_8,
             Self::PublishArchivedEvent(_) | Self::ReserveNumbers { .. } => FORMAT_8,
-            Self::SetConfigSource { .. } | Self::SetDefaultUserRole { .. } | Self::SyncTeams { .. } => {
-                FORMAT_8
-            }
+            Self::ConfigureIfUnchanged { .. }
+            | Self::SetConfigSource { .. }
+            | Self::SetDefaultUserRole { .. }
+            | Self::SyncTeams { .. } => FORMAT_8,
             Self::SetRules { rules, .. } if rules.iter().any(|rule| rule.include_protected_teams) => FORMAT_8,
             Self::CreateWindow(change) | Self::UpdateWindow { change, .. }
                 if change.include_protected_teams == Some(true) =>

@@ -355,6 +355,12 @@ pub enum Operation {
     },
     /// Atomically apply these configuration changes, in order.
     Configure(Vec<Desired>),
+    /// Like `Configure`, but rejected if anything that it changes has also been changed by another command since the
+    /// audit log had `revision` records. Added in format 8.
+    ConfigureIfUnchanged {
+        desired: Vec<Desired>,
+        revision: u64,
+    },
     /// Create both overrides atomically.
     SwapShifts {
         schedule: ScheduleId,

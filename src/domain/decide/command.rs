@@ -331,6 +331,9 @@ pub(crate) fn execute_for(
         Operation::RemoveDependencies(dependencies) => dependency::remove(draft, dependencies),
         Operation::ChangeTags(change) => tag::change(draft, change),
         Operation::SetConfigSource { items, source } => Ok(source::set(draft, actor, items, *source)),
+        Operation::ConfigureIfUnchanged { desired, revision } => {
+            configure::configure_if_unchanged(draft, by, desired, *revision)
+        }
         Operation::Configure(desired) => configure::configure(draft, by, desired),
     }
 }

@@ -98,6 +98,20 @@ pub(super) fn teams_locked_out_by(old: &State, new: &State, changed: ObjectId) -
     teams
 }
 
+/// Returns an audit record after `revision` whose subject differs between the two states.
+pub(super) fn overwritten_change<'a>(old: &'a State, new: &State, revision: u64) -> Option<&'a Arc<Change>> {
+    let subjects = changed_subjects(old, new);
+    let mut recent = old.audit.iter().rev().take_while(|change| change.number > revision);
+    recent.find(|change| {
+        subjects.iter().any(|subject| {
+            let (kind, id) = subject.kind_and_id();
+            // Objects are applied by name, so one that was renamed or deleted would be created again.
+            let is_recreated = subject.name(old).is_none() && change.action != AuditAction::Create;
+            *change.kind == *kind && (change.object == id || is_recreated)
+        })
+    })
+}
+
 fn changed_subjects(old: &State, new: &State) -> Vec<Subject> {
     let objects = new.changed_objects(old).map(|(kind, id)| Subject::Object(kind, id));
     let mut changed: Vec<Subject> = objects.collect();

@@ -14,7 +14,7 @@ mod window;
 
 use std::sync::Arc;
 
-use super::object;
+use super::{audit, object};
 use crate::access::actor::Agent;
 use crate::command::desired::Desired;
 use crate::command::{CommandOutput, Rejection, min_format};
@@ -47,6 +47,25 @@ pub(crate) fn configure(
         apply_one(draft, by, item)?;
     }
     Ok(CommandOutput::Changed)
+}
+
+/// Applies the objects unless that would overwrite a change made after `revision`. Two servers can plan edits from the
+/// same state, so only this check sees both.
+pub(crate) fn configure_if_unchanged(
+    draft: &mut Draft,
+    by: Agent,
+    desired: &[Desired],
+    revision: u64,
+) -> Result<CommandOutput, Rejection> {
+    let before = draft.savepoint();
+    let output = configure(draft, by, desired)?;
+    match audit::overwritten_change(before.state(), &draft.state, revision) {
+        Some(change) => Err(check::invalid(format!(
+            "someone else has just changed `{}`; review your changes again",
+            change.name
+        ))),
+        None => Ok(output),
+    }
 }
 
 /// Applies every object that is valid, and returns one result per object.
