@@ -58,6 +58,19 @@ pub fn some_of(names: impl IntoIterator<Item = impl AsRef<str>>, shown_max: usiz
     }
 }
 
+/// Characters that start a formula. Tab and carriage return are included because spreadsheets skip them at the
+/// start of a cell.
+const FORMULA_PREFIXES: [char; 6] = ['=', '+', '-', '@', '\t', '\r'];
+
+/// Whether a spreadsheet would evaluate `text` as a formula. Signed numbers are harmless and do not count.
+pub fn is_formula(text: &str) -> bool {
+    // Some keyboards produce full-width forms of the formula prefixes, and some spreadsheets accept those forms.
+    let has_formula_prefix = text
+        .trim_start_matches([' ', '\n'])
+        .starts_with(|c| FORMULA_PREFIXES.contains(&c) || "＝＋－＠".contains(c));
+    has_formula_prefix && !text.parse::<f64>().is_ok_and(f64::is_finite)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

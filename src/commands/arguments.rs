@@ -4,12 +4,10 @@ use std::ffi::OsStr;
 
 use clap::builder::{BoolishValueParser, PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Arg, Command};
+use pd_wire::rest::user::{ROLE_SYNONYMS, role_label};
 
 use crate::output::{Cell, TimeFormat};
 use crate::session::read_stdin;
-
-/// The roles that have two names: the one that people see, as in PagerDuty's web app, and the one in the API.
-const ROLE_SYNONYMS: [(&str, &str); 2] = [("responder", "limited_user"), ("manager", "user")];
 
 /// Joins the words of a text argument, so that quoting it is optional. A single `-` reads the text from standard
 /// input.
@@ -21,11 +19,6 @@ pub(crate) fn text(words: &[String]) -> anyhow::Result<String> {
 pub(crate) fn role_name(input: String) -> String {
     let synonym = ROLE_SYNONYMS.iter().find(|(synonym, _)| *synonym == input);
     synonym.map_or(input, |(_, role)| (*role).to_owned())
-}
-
-/// Returns the name that people see for a role's API name.
-pub fn role_label(role: &str) -> &str {
-    ROLE_SYNONYMS.iter().find(|(_, name)| *name == role).map_or(role, |(label, _)| label)
 }
 
 /// Shows a role in a table. CSV is read by scripts, so it keeps the API name.

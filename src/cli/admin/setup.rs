@@ -18,7 +18,7 @@ use pd_commands::dry_run::DryRun;
 use pd_commands::error::{CliError, Exit};
 use pd_commands::on_call::schedule::create::new_layer;
 use pd_commands::on_call::team;
-use pd_commands::on_call::user::create::{add_high_urgency_methods, new_user};
+use pd_commands::on_call::user::create::new_user;
 use pd_commands::on_call::user::{contact, default_role, invite};
 use pd_commands::output::escape;
 use pd_commands::session::Session;
@@ -435,7 +435,7 @@ fn require_unused_name(name: &str, taken: &[&String]) -> anyhow::Result<String> 
 fn with_paging_method(mut user: User, answer: &str) -> anyhow::Result<User> {
     if answer.starts_with(['+', '0']) {
         address::phone(answer, None)?;
-        add_high_urgency_methods(&mut user, Some(answer), None);
+        user.add_high_urgency_methods(Some(answer), None);
     } else if answer.contains('@') && !answer.contains("://") {
         if !answer.eq_ignore_ascii_case(&user.email) {
             anyhow::bail!(CliError::usage(
@@ -444,7 +444,7 @@ fn with_paging_method(mut user: User, answer: &str) -> anyhow::Result<User> {
             ));
         }
     } else if !answer.replace('-', "").eq_ignore_ascii_case("email") {
-        add_high_urgency_methods(&mut user, None, Some(&address::url(answer)?));
+        user.add_high_urgency_methods(None, Some(&address::url(answer)?));
     }
     Ok(user)
 }

@@ -1,7 +1,6 @@
 //! `pd import rota`: imports shifts from a spreadsheet or a calendar.
 
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
-use pd_base::kind::Kind;
 use pd_base::text::count_of;
 use pd_base::zone::Zone;
 use pd_client::Client;
@@ -13,9 +12,7 @@ use pd_commands::time_args::WallClock;
 use pd_import::spreadsheet::rota::{self, Account, KnownUser, Rota};
 use pd_import::spreadsheet::{DateOrder, EndDate, Hours, RowLength, parse_time_of_day};
 use pd_wire::rest::envelope::One;
-use pd_wire::rest::reference::ReferenceInput;
-use pd_wire::rest::schedule::OverrideCreate;
-use pd_wire::rest::shift_import::{ScheduleShifts, ShiftImport, ShiftImportCreate};
+use pd_wire::rest::shift_import::ShiftImport;
 use pd_wire::{endpoints, param};
 
 use super::spreadsheet::{Source, confirm, print_notes};
@@ -72,7 +69,7 @@ pub(super) struct Args {
     #[arg(long, value_parser = clap::value_parser!(i16).range(2000..=2099))]
     year: Option<i16>,
     /// Daily hours of a named shift, or of all rows without times (repeatable)
-    #[arg(long, value_name = "[SHIFT=]HOURS", value_delimiter = ',', value_parser = parse_hours)]
+    #[arg(long, value_name = "[SHIFT=]HOURS", value_delimiter = ',', value_parser = rota::parse_hours)]
     hours: Vec<(Option<String>, Hours)>,
     /// Import only calendar events whose title contains this text
     #[arg(long = "match", value_name = "TEXT")]
@@ -95,12 +92,6 @@ fn row_length(name: String) -> RowLength {
 
 fn end_date(name: String) -> EndDate {
     if name == "included" { EndDate::Included } else { EndDate::Excluded }
-}
-
-fn parse_hours(text: &str) -> Result<(Option<String>, Hours), &'static str> {
-    let (name, hours) =
-        text.rsplit_once('=').map_or((None, text), |(name, hours)| (Some(name.to_owned()), hours));
-    Ok((name, Hours::parse(hours).ok_or("expected hours such as 09:00-17:00 or Night=8pm-8am")?))
 }
 
 pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
@@ -129,7 +120,7 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         session.out.note(&format!("note: skipped {} that already ended", count_of(rota.ended, "shift")));
     }
 
-    let request = endpoints::IMPORT_SHIFTS.send(One(to_request(&rota)));
+    let request = endpoints::IMPORT_SHIFTS.send(One(rota.to_request()));
     let plan = client.one(&request.clone().with(param::DRY_RUN, true)).await?;
     let described_plan = format!("{}\n{}", describe_examples(&rota), describe(&rota, &plan));
     if args.consent.dry.is_set() || plan.effect.unchanged {
@@ -189,22 +180,6 @@ async fn read_account(
         default_zone,
     };
     Ok((account, by_id.map(|schedule| schedule.name.clone()).or(chosen)))
-}
-
-fn to_request(rota: &Rota) -> ShiftImportCreate {
-    let shift = |shift: &rota::Shift| OverrideCreate {
-        start: shift.start.to_iso(),
-        end: shift.end.to_iso(),
-        user: ReferenceInput::new(Kind::User, &shift.user.id),
-    };
-    let schedules = rota.schedules.iter().map(|schedule| ScheduleShifts {
-        name: schedule.name.clone(),
-        time_zone: schedule.zone.name().to_owned(),
-        start: schedule.start.to_iso(),
-        end: schedule.end.to_iso(),
-        shifts: schedule.shifts.iter().map(shift).collect(),
-    });
-    ShiftImportCreate { schedules: schedules.collect() }
 }
 
 /// Shows the first few rows as written in the file, each followed by the shifts that were parsed from it.

@@ -6,7 +6,7 @@ use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::reference::ReferenceInput;
 use pd_wire::rest::token::{Scope, Token, TokenCreate};
-use pd_wire::rest::user::{Role, User};
+use pd_wire::rest::user::{Role, User, role_label};
 use serde_json::json;
 
 use crate::dry_run::DryRun;
@@ -229,7 +229,7 @@ async fn warn_if_limited_by_user(session: &mut Session, client: &Client, token: 
             if user.teams.is_empty() { "" } else { "; in protected teams, their team role also counts" };
         session.out.warn(&format!(
             "this token is limited to the {} role, because it cannot have more permissions than {}{exception}",
-            arguments::role_label(user.role.as_str()),
+            role_label(user.role.as_str()),
             escape(&user.name)
         ));
     }

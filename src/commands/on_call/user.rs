@@ -15,9 +15,9 @@ use pd_base::kind::Kind;
 use pd_wire::rest::contact_method::{ContactHealth, ContactMethod};
 use pd_wire::rest::notification_rule::{HandoffRule, HandoffType};
 use pd_wire::rest::reference::Linked;
-use pd_wire::rest::user::User;
+use pd_wire::rest::user::{User, role_label};
 
-use crate::arguments::{role_cell, role_label};
+use crate::arguments::role_cell;
 use crate::edit;
 use crate::error::Exit;
 use crate::incidents::view::names;

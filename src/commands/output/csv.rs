@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 use std::io;
 
+use pd_base::text::is_formula;
 use serde_json::Value;
 
 use super::columns::plain;
@@ -20,10 +21,6 @@ pub(super) enum Audience {
     /// Like `Spreadsheet`, but control characters are also escaped.
     Terminal,
 }
-
-/// Characters that start a formula. Tab and carriage return are included because spreadsheets skip them at the
-/// start of a cell.
-const FORMULA_PREFIXES: [char; 6] = ['=', '+', '-', '@', '\t', '\r'];
 
 impl Audience {
     fn cell<'t>(self, text: &'t str) -> Cow<'t, str> {
@@ -46,15 +43,6 @@ impl Audience {
 /// Formats rows of cells as CSV that is safe to open in a spreadsheet.
 pub fn spreadsheet_csv<R: IntoIterator<Item = String>>(rows: Vec<R>) -> io::Result<String> {
     Audience::Spreadsheet.lines(rows)
-}
-
-/// Whether a spreadsheet would evaluate `text` as a formula. Signed numbers are harmless and do not count.
-fn is_formula(text: &str) -> bool {
-    // Some keyboards produce full-width forms of the formula prefixes, and some spreadsheets accept those forms.
-    let has_formula_prefix = text
-        .trim_start_matches([' ', '\n'])
-        .starts_with(|c| FORMULA_PREFIXES.contains(&c) || "＝＋－＠".contains(c));
-    has_formula_prefix && !text.parse::<f64>().is_ok_and(f64::is_finite)
 }
 
 pub(super) fn columns(

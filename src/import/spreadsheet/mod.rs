@@ -22,6 +22,7 @@ mod directory;
 mod header;
 mod layout;
 pub mod people;
+pub mod people_merge;
 mod periods;
 mod phones;
 mod plausibility;

@@ -3,9 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use pd_base::config::nearest;
+use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
-use pd_wire::rest::shift_import::{SCHEDULES_MAX, SHIFTS_MAX};
+use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::rest::schedule::OverrideCreate;
+use pd_wire::rest::shift_import::{self, SCHEDULES_MAX, SHIFTS_MAX, ShiftImportCreate};
 
 use super::directory::Directory;
 use super::header::ROTA;
@@ -85,6 +88,24 @@ pub struct Rota {
     pub examples: Vec<Example>,
 }
 
+impl Rota {
+    pub fn to_request(&self) -> ShiftImportCreate {
+        let shift = |shift: &Shift| OverrideCreate {
+            start: shift.start.to_iso(),
+            end: shift.end.to_iso(),
+            user: ReferenceInput::new(Kind::User, &shift.user.id),
+        };
+        let schedules = self.schedules.iter().map(|schedule| shift_import::ScheduleShifts {
+            name: schedule.name.clone(),
+            time_zone: schedule.zone.name().to_owned(),
+            start: schedule.start.to_iso(),
+            end: schedule.end.to_iso(),
+            shifts: schedule.shifts.iter().map(shift).collect(),
+        });
+        ShiftImportCreate { schedules: schedules.collect() }
+    }
+}
+
 /// A row or event, and the shifts that were parsed from it.
 #[derive(Clone, Debug)]
 pub struct Example {
@@ -123,6 +144,16 @@ pub struct Shift {
     pub end: Timestamp,
     pub user: KnownUser,
     pub(super) place: Place,
+}
+
+/// Parses an entry of [`Options::hours`].
+///
+/// # Errors
+/// Returns the expected format.
+pub fn parse_hours(text: &str) -> Result<(Option<String>, Hours), &'static str> {
+    let (name, hours) =
+        text.rsplit_once('=').map_or((None, text), |(name, hours)| (Some(name.to_owned()), hours));
+    Ok((name, Hours::parse(hours).ok_or("expected hours such as 09:00-17:00 or Night=8pm-8am")?))
 }
 
 /// Reads a CSV, xlsx or iCalendar file.

@@ -40,6 +40,47 @@ pub struct User {
     pub notification_rules: Option<Vec<NotificationRule>>,
 }
 
+impl User {
+    /// Returns a new user who is named after their address, and receives every page there.
+    pub fn paged_by_email(email: &str, zone: &str) -> Self {
+        let name = email.split('@').next().unwrap_or_default().to_owned();
+        let mut user =
+            Self { email: email.to_owned(), name, time_zone: Some(zone.to_owned()), ..Self::default() };
+        for urgency in ["high", "low"] {
+            user.add_notification_rule("email", email, urgency, None);
+        }
+        user
+    }
+
+    pub fn add_high_urgency_methods(&mut self, phone: Option<&str>, ntfy: Option<&str>) {
+        for (kind, address, delay) in
+            [("ntfy", ntfy, None), ("sms", phone, None), ("phone", phone, Some("2m"))]
+        {
+            // Skip blank addresses, because a script may pass an empty variable for a user who has no phone.
+            if let Some(address) = address.filter(|address| !address.trim().is_empty()) {
+                self.add_notification_rule(kind, address, "high", delay);
+            }
+        }
+    }
+
+    pub fn add_notification_rule(&mut self, kind: &str, address: &str, urgency: &str, delay: Option<&str>) {
+        let methods = self.contact_methods.get_or_insert_default();
+        if !methods.iter().any(|method| method.kind == kind && method.address == address) {
+            methods.push(ContactMethod {
+                kind: kind.to_owned(),
+                address: address.to_owned(),
+                ..ContactMethod::default()
+            });
+        }
+        self.notification_rules.get_or_insert_default().push(NotificationRule {
+            urgency: urgency.to_owned(),
+            contact_method: format!("{kind} {address}"),
+            delay: delay.map(|text| DurationValue::Text(text.to_owned())),
+            ..NotificationRule::default()
+        });
+    }
+}
+
 /// A contact method, identified by its type and address.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

@@ -118,3 +118,11 @@ pub struct DefaultUserRoleUpdate {
 
 named! { DefaultUserRole: "default_user_role", "default_user_roles"; }
 named! { DefaultUserRoleUpdate: "default_user_role", "default_user_roles"; }
+
+/// The roles that have two names: the one that people see, as in PagerDuty's web app, and the one in the API.
+pub const ROLE_SYNONYMS: [(&str, &str); 2] = [("responder", "limited_user"), ("manager", "user")];
+
+/// Returns the name that people see for a role's API name.
+pub fn role_label(role: &str) -> &str {
+    ROLE_SYNONYMS.iter().find(|(_, name)| *name == role).map_or(role, |(label, _)| label)
+}

@@ -6,13 +6,13 @@ use pd_base::text::count_of;
 use pd_base::time::Timestamp;
 use pd_client::contexts::Prompting;
 use pd_client::{Client, Error, Target, Timeouts};
-use pd_commands::arguments::role_label;
 use pd_commands::error::{TOKEN_HINT, report};
 use pd_commands::on_call::email_relays::EmailRelays;
 use pd_commands::server::status::buffer::rejections;
 use pd_commands::server::status::{display_name, repeats_risk, upgrade_advice};
 use pd_commands::session::Session;
 use pd_wire::rest::analysis::Check;
+use pd_wire::rest::user::role_label;
 use pd_wire::status::{BACKLOG_AGE, Process, ProcessReport, Provider, Safeguards, Stage, Status, Store};
 use pd_wire::{endpoints, param};
 

@@ -6,6 +6,7 @@ use pd_base::text::count_of;
 use pd_base::time::Timestamp;
 use pd_client::names::shorten;
 use pd_wire::configuration::{Change, Field, Plan, ShiftChange, UnmanagedObject};
+use pd_wire::rest::user::role_label;
 
 use crate::output::{Tone, escape};
 use crate::time_args;
@@ -106,8 +107,7 @@ fn change(change: &Change) -> Vec<String> {
 
 fn field(field: &Field) -> String {
     let path = escape(&field.path);
-    let show =
-        |value: &str| escape(if field.path == "role" { crate::arguments::role_label(value) } else { value });
+    let show = |value: &str| escape(if field.path == "role" { role_label(value) } else { value });
     match (field.before.as_deref().map(show), field.after.as_deref().map(show)) {
         (None, Some(after)) => format!("    {path}: {}", Tone::Good.paint(&after)),
         (Some(before), None) => format!("    {path}: {} removed", Tone::Bad.paint(&before)),

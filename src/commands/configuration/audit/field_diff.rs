@@ -6,10 +6,10 @@ use std::time::Duration;
 use pd_base::config::exact_duration;
 use pd_base::time::Timestamp;
 use pd_wire::rest::audit::{Field, Record};
+use pd_wire::rest::user::role_label;
 use serde_json::{Map, Value};
 
 use super::object_names::ObjectNames;
-use crate::arguments::role_label;
 use crate::output::escape;
 use crate::time_args;
 

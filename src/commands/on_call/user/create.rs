@@ -2,7 +2,7 @@
 
 use pd_base::address;
 use pd_base::kind::Kind;
-use pd_wire::configuration::{Configuration, ContactMethod, DurationValue, NotificationRule, User};
+use pd_wire::configuration::{Configuration, User};
 
 use super::default_role;
 use crate::configuration::apply;
@@ -48,7 +48,7 @@ pub(super) async fn run(session: &mut Session, args: Create) -> anyhow::Result<E
     let mut user = new_user(&args.email, args.zone.clock(session.now())?.zone_name()?)?;
     user.name = args.name.unwrap_or(user.name);
     user.role = args.role;
-    add_high_urgency_methods(&mut user, args.phone.as_deref(), args.ntfy.as_deref());
+    user.add_high_urgency_methods(args.phone.as_deref(), args.ntfy.as_deref());
     let client = session.client().await?;
     lookup::check_new(&client, Kind::User, &user.email).await?;
     let implied_role = if user.role.is_none() { Some(default_role::current(&client).await?) } else { None };
@@ -67,37 +67,6 @@ pub fn new_user(input: &str, zone: &str) -> anyhow::Result<User> {
     let email = address::email(input)?;
     let name =
         input.split_once('<').map(|(name, _)| name.trim().trim_matches('"')).filter(|name| !name.is_empty());
-    let name = name.or(email.split('@').next()).unwrap_or_default().to_owned();
-    let mut user = User { email: email.clone(), name, time_zone: Some(zone.to_owned()), ..User::default() };
-    for urgency in ["high", "low"] {
-        add_notification_rule(&mut user, "email", &email, urgency, None);
-    }
-    Ok(user)
-}
-
-pub fn add_high_urgency_methods(user: &mut User, phone: Option<&str>, ntfy: Option<&str>) {
-    for (kind, address, delay) in [("ntfy", ntfy, None), ("sms", phone, None), ("phone", phone, Some("2m"))] {
-        // Skip blank addresses, because a script may pass an empty variable for a user who has no phone.
-        if let Some(address) = address.filter(|address| !address.trim().is_empty()) {
-            add_notification_rule(user, kind, address, "high", delay);
-        }
-    }
-}
-
-pub fn add_notification_rule(user: &mut User, kind: &str, address: &str, urgency: &str, delay: Option<&str>) {
-    let methods = user.contact_methods.get_or_insert_default();
-    if !methods.iter().any(|method| method.kind == kind && method.address == address) {
-        methods.push(ContactMethod {
-            kind: kind.to_owned(),
-            address: address.to_owned(),
-            ..ContactMethod::default()
-        });
-    }
-    let delay = delay.map(|text| DurationValue::Text(text.to_owned()));
-    user.notification_rules.get_or_insert_default().push(NotificationRule {
-        urgency: urgency.to_owned(),
-        contact_method: format!("{kind} {address}"),
-        delay,
-        ..NotificationRule::default()
-    });
+    let user = User::paged_by_email(&email, zone);
+    Ok(User { name: name.map_or(user.name, str::to_owned), ..user })
 }

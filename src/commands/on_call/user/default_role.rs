@@ -3,10 +3,10 @@
 use pd_client::Client;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
-use pd_wire::rest::user::{DefaultUserRoleUpdate, Role};
+use pd_wire::rest::user::{DefaultUserRoleUpdate, Role, role_label};
 use serde_json::json;
 
-use crate::arguments::{self, role_label};
+use crate::arguments;
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
 use crate::output::escape;

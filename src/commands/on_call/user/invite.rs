@@ -4,7 +4,7 @@ use pd_base::kind::Kind;
 use pd_client::{Client, Typed};
 use pd_wire::configuration::{Configuration, Member};
 use pd_wire::rest::sign_in::SignInCode;
-use pd_wire::rest::user::User;
+use pd_wire::rest::user::{User, role_label};
 use pd_wire::{endpoints, param};
 use qrcodegen::{QrCode, QrCodeEcc};
 use serde_json::{Value, json};
@@ -199,7 +199,7 @@ fn check_flags_match(session: &Session, args: &Invite, user: &User) -> anyhow::R
         mismatches.push(format!("the name {}", user.name));
     }
     if args.role.as_ref().is_some_and(|role| role != user.role.as_str()) {
-        mismatches.push(format!("the role {}", arguments::role_label(user.role.as_str())));
+        mismatches.push(format!("the role {}", role_label(user.role.as_str())));
     }
     if args.zone.zone.is_some() && args.zone.clock(session.now())?.zone_name()? != user.time_zone {
         mismatches.push(format!("the time zone {}", user.time_zone));

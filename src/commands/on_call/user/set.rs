@@ -5,7 +5,7 @@ use pd_base::kind::Kind;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::preferences::Preferences;
-use pd_wire::rest::user::{User, UserUpdate};
+use pd_wire::rest::user::{User, UserUpdate, role_label};
 
 use super::phone::NewPhone;
 use crate::dry_run::{DryRun, Preview};
@@ -56,7 +56,7 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
         None => None,
     };
     let notices = args.shift_notices.map(|is_enabled| if is_enabled { "yes" } else { "no" }.to_owned());
-    let role = args.role.as_deref().map(|role| arguments::role_label(role).to_owned());
+    let role = args.role.as_deref().map(|role| role_label(role).to_owned());
     let fields = [
         ("name", &args.name),
         ("email", &args.email),
@@ -136,7 +136,7 @@ fn changed_fields(before: &User, after: &User) -> Vec<String> {
         [
             format!("name {}", user.name),
             format!("email {}", user.email),
-            format!("role {}", arguments::role_label(user.role.as_str())),
+            format!("role {}", role_label(user.role.as_str())),
             format!("zone {}", user.time_zone),
             format!("title {}", user.job_title.as_deref().unwrap_or("(none)")),
         ]
