@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use pd_base::details::{Part, one_line, parts};
+use pd_base::text::some_of;
 use pd_base::time::Timestamp;
 use pd_base::zone::Zone;
 use pd_domain::analysis::summary::{first_acknowledgement, key_events};
@@ -17,6 +18,8 @@ use crate::view::View;
 use crate::view::timeline_text::agent_name;
 
 const SOURCES_MAX: usize = 5;
+/// Maximum number of merged incidents that a timeline row names.
+const MERGED_MAX: usize = 10;
 
 pub(super) async fn get(cx: RequestContext, id: String) -> ApiResult<One<Postmortem>> {
     let zone = cx.query.zone()?.unwrap_or_else(Zone::utc);
@@ -117,11 +120,7 @@ impl Draft<'_> {
             _ => None,
         });
         let by = agent_name(&self.view, self.incident, run[0].agent);
-        format!(
-            "{} incidents merged into this one by {by}: {}",
-            run.len(),
-            Vec::from_iter(numbers).join(", ")
-        )
+        format!("{} incidents merged into this one by {by}: {}", run.len(), some_of(numbers, MERGED_MAX))
     }
 
     fn alerts(&self) -> String {

@@ -44,12 +44,12 @@ pub(crate) fn lines(model: &Model, width: u16) -> Vec<Line<'static>> {
     }
 }
 
-/// Whether two entries can be folded together. Triggers and event rule actions form one group, and alert
-/// resolutions form another.
+/// Whether two entries can be folded together. Triggers and event rule actions form one group, alert
+/// resolutions another, and merges a third.
 fn are_alike(first: &LogLine, second: &LogLine) -> bool {
     let is_trigger = |line: &LogLine| matches!(line.kind.as_str(), "trigger" | "event_rule_action");
-    let is_recovery = |line: &LogLine| line.kind == "alert_resolve";
-    (is_trigger(first) && is_trigger(second)) || (is_recovery(first) && is_recovery(second))
+    let repeats = first.kind == second.kind && matches!(first.kind.as_str(), "alert_resolve" | "merge");
+    (is_trigger(first) && is_trigger(second)) || repeats
 }
 
 /// Renders a run of similar entries. A long run of alert entries would bury the responders' actions, so it is
