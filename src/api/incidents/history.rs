@@ -66,7 +66,7 @@ pub(crate) async fn team_incidents(
 }
 
 /// Returns the incidents that were opened in `range` on these services, or on all services if `services` is empty.
-pub(crate) async fn incidents_for_services<'a>(
+pub async fn incidents_for_services<'a>(
     state: &'a State,
     archive: &'a dyn Archive,
     services: Vec<ServiceId>,

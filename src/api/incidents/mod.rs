@@ -8,7 +8,7 @@ mod create;
 pub(crate) mod explanation;
 pub(crate) mod explanation_text;
 mod filter;
-pub(crate) mod history;
+pub mod history;
 mod incident_links;
 pub mod incident_page;
 mod list;

@@ -5,6 +5,7 @@ mod noise;
 mod people;
 mod services;
 pub mod slo;
+mod trend;
 mod week;
 
 use std::collections::BTreeSet;
@@ -13,6 +14,7 @@ use std::time::Duration;
 pub use self::noise::Noise;
 pub use self::people::{Night, People};
 pub use self::services::{Services, percentile};
+pub use self::trend::Totals;
 pub use self::week::Week;
 use pd_base::time::Timestamp;
 

@@ -62,7 +62,7 @@ impl Noise {
 }
 
 /// Whether the entry is a user action that goes beyond silencing or closing the incident.
-fn is_action(entry: &LogEntry) -> bool {
+pub(super) fn is_action(entry: &LogEntry) -> bool {
     entry.agent.user().is_some()
         && matches!(
             entry.what,
