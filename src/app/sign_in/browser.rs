@@ -8,6 +8,8 @@ use askama::Template;
 use axum::extract::{ConnectInfo, FromRequestParts, Request, State as Extract};
 use axum::middleware::Next;
 use axum::response::{Html, IntoResponse, Response};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::header::{self, HeaderMap, HeaderValue};
 use http::{Method, StatusCode, request};
 use pd_api::html::{self, Notice};
@@ -23,12 +25,15 @@ use pd_domain::access::sign_in::NewSession;
 use pd_domain::access::token::{SessionKind, Token};
 use pd_pipeline::keyring::hex;
 
+use super::codes::NEXT_BYTES_MAX;
 use super::cookies;
 use crate::middleware::error_page;
 use crate::{App, HOME};
 
 /// The longest cookie lifetime that browsers accept. The server expires sessions sooner.
 const COOKIE_LIFETIME: Duration = Duration::from_hours(400 * 24);
+const DESTINATION_COOKIE: &str = "pd-next";
+const DESTINATION_LIFETIME: Duration = Duration::from_mins(30);
 
 /// Why a sign-in failed.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
@@ -198,14 +203,25 @@ impl Browser {
 
     /// Sets the session cookie, and redirects to `next` if that is a path on this server.
     pub(crate) fn finish_sign_in(&self, secret: &str, next: &str) -> Response {
-        let is_plain = |c: char| c.is_ascii_alphanumeric() || "/?=-_&%+".contains(c);
-        let is_local_path = next.starts_with('/') && !next.starts_with("//") && next.chars().all(is_plain);
-        self.set_cookie(
-            self.redirect(if is_local_path { next } else { HOME }),
-            SESSION_COOKIE,
-            secret,
-            COOKIE_LIFETIME,
-        )
+        let redirect = self
+            .remove_cookie(self.redirect(if is_local_path(next) { next } else { HOME }), DESTINATION_COOKIE);
+        self.set_cookie(redirect, SESSION_COOKIE, secret, COOKIE_LIFETIME)
+    }
+
+    /// Remembers where a sign-in should end. An emailed link cannot carry that, and neither can a failed SSO attempt.
+    pub(super) fn remember_destination(&self, response: Response, next: &str) -> Response {
+        if next == HOME || !is_local_path(next) {
+            return response;
+        }
+        self.set_cookie(response, DESTINATION_COOKIE, &URL_SAFE_NO_PAD.encode(next), DESTINATION_LIFETIME)
+    }
+
+    /// Returns `next`, or the remembered destination if it is empty.
+    pub(super) fn destination(&self, next: &str) -> Option<String> {
+        if !next.is_empty() {
+            return Some(next.to_owned());
+        }
+        String::from_utf8(URL_SAFE_NO_PAD.decode(self.cookie(DESTINATION_COOKIE)?).ok()?).ok()
     }
 
     pub(crate) fn forget_session(&self, response: Response) -> Response {
@@ -238,6 +254,12 @@ impl Browser {
             )
         })
     }
+}
+
+/// Browsers treat a backslash as a slash and ignore tabs and line breaks, so any of them could lead to another host.
+fn is_local_path(path: &str) -> bool {
+    let is_plain = path.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
+    is_plain && path.starts_with('/') && !path.starts_with("//") && path.len() <= NEXT_BYTES_MAX
 }
 
 fn with_cookie(

@@ -62,17 +62,18 @@ fn page(browser: &Browser, status: StatusCode, message: Option<String>, form: &F
         |text: &String, bytes_max| if text.len() <= bytes_max { text.clone() } else { String::new() };
     let form = &Fields {
         email: bounded(&form.email, EMAIL_BYTES_MAX),
-        next: bounded(&form.next, NEXT_BYTES_MAX),
+        next: bounded(&browser.destination(&form.next).unwrap_or_default(), NEXT_BYTES_MAX),
         why: bounded(&form.why, NEXT_BYTES_MAX),
         ..Fields::default()
     };
     let said = message.as_deref().map(excerpt);
     let address_mismatch = browser.address_mismatch();
     let root = browser.root();
-    render(
+    let page = render(
         status,
         &LoginPage { heading: "Sign in to pd", root, said, address_mismatch, provider, form, awaits_code },
-    )
+    );
+    browser.remember_destination(page, &form.next)
 }
 
 pub(super) fn failure_page(browser: &Browser, error: &SignInError) -> Response {
@@ -187,10 +188,16 @@ struct LinkPage {
 
 /// Shows a confirmation page for a sign-in link. This does not redeem the link, because email scanners open links
 /// before the user does.
-pub(super) async fn show_link(browser: Browser, Path(token): Path<String>) -> Response {
+pub(super) async fn show_link(
+    browser: Browser,
+    Path(token): Path<String>,
+    Query(form): Query<Fields>,
+) -> Response {
     let user = match check_link(&browser, &token) {
         Ok((user, _)) => user,
-        Err(error) => return failure_page(&browser, &error),
+        Err(error) => {
+            return failure_page_with_form(&browser, &error, &Fields { next: form.next, ..Fields::default() });
+        }
     };
     let name = browser.api.deps.incidents.borrow().users.get(&user).map(|user| user.name.to_string());
     let is_expected = browser.session().is_none_or(|session| session.user == Some(user));
@@ -206,10 +213,11 @@ pub(super) async fn use_link(
 ) -> Response {
     let secret = browser.random_secret();
     match redeem_link(&browser, &token, browser.new_session(&secret)).await {
-        Ok(_) => {
-            browser.finish_sign_in(&secret, if form.next.is_empty() { PROFILE_PAGE } else { &form.next })
+        Ok(_) => browser
+            .finish_sign_in(&secret, browser.destination(&form.next).as_deref().unwrap_or(PROFILE_PAGE)),
+        Err(error) => {
+            failure_page_with_form(&browser, &error, &Fields { next: form.next, ..Fields::default() })
         }
-        Err(error) => failure_page(&browser, &error),
     }
 }
 
