@@ -17,7 +17,9 @@ use super::context::AppContext;
 use super::frame::{self, Frame, ON_CALL};
 use super::on_call;
 use super::outcome::Outcome;
+use super::prose::Prose;
 use super::row::{Choices, by_name, choices};
+use crate::sign_in::browser::render;
 
 const PATH: &str = "/app/invite";
 
@@ -41,8 +43,8 @@ struct Fields {
 struct InvitePage {
     frame: Frame,
     is_admin: bool,
-    /// The preselected role.
-    role: &'static str,
+    form: Fields,
+    problem: Option<Prose>,
     teams: [Choices; 1],
     /// The new user's name and sign-in link, shown if the server cannot email the link.
     link: Option<(String, String)>,
@@ -51,8 +53,21 @@ struct InvitePage {
 fn page(cx: &AppContext) -> InvitePage {
     let principal = cx.cx.principal();
     let is_managed = |team: &Team| principal.access_in(team) >= Configure;
+    let role = match cx.cx.state.chosen_user_role().map(|role| role.access().role_name()) {
+        Some("observer") => Role::Observer,
+        Some("manager") => Role::User,
+        _ => Role::LimitedUser,
+    };
+    let team = cx.cx.query.get("team").unwrap_or_default().to_owned();
     InvitePage {
-        role: cx.cx.state.chosen_user_role().map_or("responder", |role| role.access().role_name()),
+        form: Fields {
+            email: String::new(),
+            name: String::new(),
+            role,
+            zone: cx.reader.zone.name().to_owned(),
+            team,
+        },
+        problem: None,
         frame: cx.frame(ON_CALL, ""),
         is_admin: cx.cx.access() >= Administer,
         teams: [choices("Teams", &cx.cx.state.teams, |team| by_name(team).filter(|_| is_managed(team)))],
@@ -66,7 +81,7 @@ async fn show(cx: AppContext) -> ApiResult {
 
 async fn invite(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
     // If the address is invalid, send it unchanged, so that the API rejects it with an explanation.
-    let email = address::email(&form.email).unwrap_or(form.email);
+    let email = address::email(&form.email).unwrap_or_else(|_| form.email.clone());
     let name = match form.name.trim() {
         "" => email.split('@').next().unwrap_or_default(),
         name => name,
@@ -76,10 +91,16 @@ async fn invite(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
         name: Some(name.to_owned()),
         email: Some(email.clone()),
         role: Some(form.role),
-        time_zone: Some(form.zone),
+        time_zone: Some(form.zone.clone()),
         ..UserUpdate::default()
     };
-    let One(invitation) = cx.call(endpoints::INVITE_NEW_USER.send(One(new))).await?;
+    let invitation = match cx.call(endpoints::INVITE_NEW_USER.send(One(new))).await {
+        Ok(One(invitation)) => invitation,
+        Err(error) => {
+            let problem = Some(Prose::of_error(&error.text()));
+            return Ok(render(error.status(), &InvitePage { form, problem, ..page(&cx) }));
+        }
+    };
     let name = invitation.user.name().to_owned();
     let mut outcome = Outcome::new(format!("Created {name}."));
     if !form.team.is_empty() {

@@ -26,6 +26,7 @@ mod on_call;
 mod outcome;
 mod overrides;
 mod postmortem;
+mod prose;
 mod reports;
 mod row;
 mod services;

@@ -20,12 +20,12 @@ use pd_api::html::Notice;
 use pd_api::rest::error::Error;
 use pd_api::rest::redaction;
 use pd_base::clock::within;
-use pd_base::details::capitalized;
 use pd_domain::access::token::Token;
 use pd_wire::endpoint::COMPUTE_BUDGET;
 use tokio::sync::Semaphore;
 
 use crate::outcome;
+use crate::prose::Prose;
 use crate::sign_in::browser::{Browser, render};
 
 /// The request and response header that says which version of the state a page shows. A request with this header is
@@ -103,16 +103,7 @@ async fn finish(browser: &Browser, request: Request, next: Next) -> Response {
 }
 
 pub(crate) fn error_page(browser: &Browser, error: &Error) -> Response {
-    let text = error.text();
-    // Strip a leading REST field path, such as `contact_method.address: `, which means nothing to someone filling
-    // in a form.
-    let is_path = |prefix: &str| {
-        prefix.contains('.') && prefix.chars().all(|c| c.is_ascii_lowercase() || "._".contains(c))
-    };
-    let message =
-        text.split_once(": ").filter(|(prefix, _)| is_path(prefix)).map_or(&*text, |(_, message)| message);
-    let period = if message.ends_with('?') { "" } else { "." };
-    let notice = Notice::new("Something went wrong", format!("{}{period}", capitalized(message)));
+    let notice = Notice::new("Something went wrong", Prose::of_error(&error.text()).0);
     render(error.status(), &notice.with_link("Back to the app", browser.root() + super::HOME))
 }
 

@@ -120,10 +120,14 @@ async function send(form, button) {
     const answer = await fetch(form.action, { method: 'POST', body: fields, signal: AbortSignal.timeout(TIMEOUT_MS) });
     const page = parse(await answer.text());
     const why = page.getElementById('why')?.textContent;
-    if (!answer.ok) return warn(why ? `${failure}: ${why}` : `Probably ${failure}: the server returned HTTP ${answer.status}.`);
-    if (!page.body.classList.contains('app')) return location.assign(answer.url);
+    // A rejected form comes back as a screen of the app, with what was typed.
+    const isScreen = page.body.classList.contains('app');
+    if (!answer.ok && !isScreen) return warn(why ? `${failure}: ${why}` : `Probably ${failure}: the server returned HTTP ${answer.status}.`);
+    if (!isScreen) return location.assign(answer.url);
     generation += 1;
     all('main')[0].replaceWith(all('main', page)[0]);
+    if (answer.redirected && new URL(answer.url).pathname !== location.pathname) scrollTo(0, 0);
+    all('[autofocus]')[0]?.focus();
     if (answer.redirected) history.replaceState(null, '', answer.url);
     [latest, shown, movedAt] = [page, '0', Date.now()];
     update(true);

@@ -12,7 +12,7 @@ use pd_wire::rest::contact_method::{ContactMethodUpdate, Verification};
 use pd_wire::rest::envelope::{Many, One};
 use pd_wire::rest::incident;
 
-use super::{Fields, full_address, rule};
+use super::{Fields, full_address, rule, show_rejected};
 use crate::PROFILE_PAGE;
 use crate::context::AppContext;
 use crate::outcome::Outcome;
@@ -59,8 +59,11 @@ pub(crate) async fn add_method(mut cx: AppContext, Form(form): Form<Fields>) -> 
     {
         let kind = Some(channel.spec().contact_type.to_owned());
         let new = ContactMethodUpdate { kind, address: Some(form.address.clone()), ..Default::default() };
-        let One(created) =
-            cx.call(endpoints::CREATE_CONTACT_METHOD.send_to(cx.user.id.as_str(), One(new))).await?;
+        let created =
+            match cx.call(endpoints::CREATE_CONTACT_METHOD.send_to(cx.user.id.as_str(), One(new))).await {
+                Ok(One(created)) => created,
+                Err(error) => return show_rejected(cx, form, &error),
+            };
         cx.create_rule(created.head.id.clone(), Some(incident::Urgency::High), minutes).await?;
         added.push(created.head.id);
         warning = created.health.address_warning;
@@ -97,11 +100,13 @@ pub(crate) async fn edit_method(
     let ids: Vec<String> =
         [edited].into_iter().chain(same_phone).map(|method| method.id.to_string()).collect();
     let warning = cx.cx.deps().settings.address_rules.address_warning(edited.channel, &form.address);
-    let update = ContactMethodUpdate::replacing_address(form.address);
+    let update = ContactMethodUpdate::replacing_address(form.address.clone());
     for id in &ids {
         let call =
             endpoints::UPDATE_CONTACT_METHOD.send_to((user.id.as_str(), id.as_str()), One(update.clone()));
-        cx.send(call).await?;
+        if let Err(error) = cx.send(call).await {
+            return show_rejected(cx, Fields { method: edited.id.to_string(), ..form }, &error);
+        }
     }
     cx.reload();
     let changed = || cx.methods_with_ids(&ids).filter(|method| full_address(&cx, method) != old_address);

@@ -32,10 +32,14 @@ use super::PROFILE_PAGE;
 use super::context::AppContext;
 use super::frame::{self, Frame, ME};
 use super::outcome::Outcome;
+use super::prose::Prose;
 use super::row::name_some;
+use crate::sign_in::browser::render;
 
 /// Maximum number of contact methods that a message lists by name.
 const NAMED_MAX: usize = 4;
+/// Maximum size of a rejected address that its form shows again.
+const REPEATED_BYTES_MAX: usize = 2 << 10;
 
 pub(crate) fn routes() -> Routes {
     Routes::default()
@@ -93,6 +97,9 @@ struct Me {
     provider: Option<String>,
     has_sso_account: bool,
     base: String,
+    /// The fields of a rejected form.
+    typed: Fields,
+    problem: Option<Prose>,
 }
 
 #[derive(Default, Deserialize)]
@@ -111,6 +118,15 @@ struct Fields {
 
 async fn show(cx: AppContext) -> ApiResult {
     frame::show(&page(&cx))
+}
+
+/// Shows the page again with a rejected form open.
+fn show_rejected(mut cx: AppContext, typed: Fields, error: &Error) -> ApiResult {
+    if typed.address.len() > REPEATED_BYTES_MAX {
+        return Err(error.clone());
+    }
+    cx.reload();
+    Ok(render(error.status(), &Me { typed, problem: Some(Prose::of_error(&error.text())), ..page(&cx) }))
 }
 
 fn page(app: &AppContext) -> Me {
@@ -162,6 +178,8 @@ fn page(app: &AppContext) -> Me {
         provider: app.browser.app.oidc.as_ref().map(|oidc| oidc.name().to_owned()),
         has_sso_account: state.sign_ins.get(&user.id).is_some_and(|known| known.identity.is_some()),
         base: app.cx.links.external_url(""),
+        typed: Fields::default(),
+        problem: None,
     }
 }
 

@@ -196,7 +196,11 @@ pub(super) async fn show_link(
     let user = match check_link(&browser, &token) {
         Ok((user, _)) => user,
         Err(error) => {
-            return failure_page_with_form(&browser, &error, &Fields { next: form.next, ..Fields::default() });
+            return failure_page_with_form(
+                &browser,
+                &error,
+                &Fields { next: form.next, ..Fields::default() },
+            );
         }
     };
     let name = browser.api.deps.incidents.borrow().users.get(&user).map(|user| user.name.to_string());
