@@ -23,6 +23,7 @@ use super::context::AppContext;
 use super::frame::{self, Frame, INCIDENTS};
 use super::incident_controls::{Controls, Fields};
 use super::incident_details::{self, Alerts, Reasons, Timeline};
+use super::picker::{PEOPLE, POLICIES, Suggestions};
 use super::row::{Row, name_some};
 
 const NAMES_MAX: usize = 6;
@@ -57,6 +58,7 @@ struct IncidentPage<'a> {
     facts: Vec<(&'static str, String)>,
     reasons: Vec<Reasons>,
     is_archived: bool,
+    suggestions: [Suggestions; 2],
 }
 
 /// A link, a recent change or an earlier occurrence.
@@ -98,6 +100,7 @@ async fn show(cx: AppContext, Path(id): Path<String>) -> ApiResult {
         facts: facts(&cx, &view, incident, &summary),
         reasons: incident_details::reasons(&cx, explanation),
         is_archived: found.closed().is_some(),
+        suggestions: [PEOPLE.responders(&cx), POLICIES.suggestions(&cx)],
     })
 }
 

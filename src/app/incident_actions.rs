@@ -5,6 +5,7 @@ use pd_api::rest::query::Query;
 use pd_api::routes::Routes;
 use pd_base::text::count_of;
 use pd_domain::access::Access::Respond;
+use pd_domain::on_call::policy::EscalationPolicy;
 use pd_wire::endpoint::{BodyLimit, SelfService, undocumented};
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
@@ -14,6 +15,7 @@ use strum::{AsRefStr, EnumString};
 use super::context::AppContext;
 use super::incident_changes;
 use super::outcome::Outcome;
+use super::picker::{PEOPLE, POLICIES};
 
 /// Maximum number of incidents that can be selected at once. This matches the limit for a single API request.
 pub(crate) const SELECTED_MAX: usize = pd_api::incidents::MANY_MAX;
@@ -104,10 +106,31 @@ async fn act(mut cx: AppContext, body: String) -> ApiResult {
     // Without JavaScript, the same incident can be submitted by both "Select all" and its row's checkbox.
     numbers.dedup();
     cx.form_id = fields.get("form").map(str::to_owned);
-    let form =
-        Form { act, numbers, value: field("value").to_owned(), text: field("text").replace("\r\n", "\n") };
+    let form = Form {
+        act,
+        numbers,
+        value: value_of(&cx, act, field("value").trim(), field("policy").trim()).map_err(Error::invalid)?,
+        text: field("text").replace("\r\n", "\n"),
+    };
     let outcome = incident_changes::perform(&mut cx, &form).await?;
     Ok(cx.done(field("back"), outcome))
+}
+
+/// Returns the action's argument, with a picked person or policy replaced by its ID.
+fn value_of(cx: &AppContext, act: Act, value: &str, policy: &str) -> Result<String, String> {
+    let picked = match act {
+        Act::Assign | Act::Ask if value.is_empty() == policy.is_empty() => {
+            return Err("choose either a person or an escalation policy".to_owned());
+        }
+        Act::Assign | Act::Ask if value.is_empty() => POLICIES.reference(cx, policy)?,
+        // A page from an earlier release sends the ID of a policy in the same field as a person's.
+        _ if value.is_empty() || cx.cx.object::<EscalationPolicy>(value).is_ok() => {
+            return Ok(value.to_owned());
+        }
+        Act::Assign | Act::Ask | Act::Lead => PEOPLE.reference(cx, value)?,
+        _ => return Ok(value.to_owned()),
+    };
+    Ok(picked.id)
 }
 
 /// Parses lists such as `12, #13 14` into sorted incident numbers. Fails with `hint` if the input is empty or

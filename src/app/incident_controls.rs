@@ -3,19 +3,20 @@
 
 use askama::Template;
 use pd_api::view::View;
+use pd_base::kind::Kind;
 use pd_base::triage::Phase;
 use pd_domain::id::{IncidentNumber, UserId};
 use pd_domain::incident::Incident;
 use pd_domain::incident::responder::ResponderReply;
 use pd_domain::query::access::authorization::is_involved;
 use pd_domain::query::incidents::involvement::{Involvement, OwnIncidents};
-use pd_domain::query::on_call::cover::may_respond;
 use pd_wire::rest::status_update::Recipients;
 
 use super::context::AppContext;
 use super::frame::Frame;
 use super::incident_actions::Act;
-use super::row::{Choices, by_name, choices, merged_into};
+use super::picker::PEOPLE;
+use super::row::merged_into;
 
 const AUDIENCE_MAX: usize = 10;
 /// The least severe priority level at which an incident is expected to have status updates.
@@ -75,11 +76,9 @@ pub(crate) struct Fields {
     /// The idempotency key for the forms, which changes whenever the incident does. It prevents a resubmitted form
     /// from adding the same note twice.
     form_id: u32,
-    reader_id: String,
+    reader: String,
     has_bridge: bool,
     next_level: u8,
-    /// The possible assignees: first users, then escalation policies.
-    assignees: [Choices; 2],
     priorities: Vec<(String, String)>,
     /// The recipients of a status update, or an empty string if there are none.
     audience: String,
@@ -92,15 +91,9 @@ impl Fields {
             number: incident.number,
             title: incident.title.to_string(),
             form_id: incident.revision,
-            reader_id: reader.to_string(),
+            reader: PEOPLE.label(cx, Kind::User, reader.into()),
             has_bridge: incident.conference_bridge.is_some(),
             next_level: view.state.escalation_level(incident).saturating_add(1),
-            assignees: [
-                choices("People", &view.state.users, |user| {
-                    by_name(user).filter(|_| may_respond(view.state, user.id))
-                }),
-                choices("Escalation policies", &view.state.policies, by_name),
-            ],
             priorities: view
                 .priorities()
                 .into_iter()
@@ -108,10 +101,6 @@ impl Fields {
                 .collect(),
             audience: audience.describe(AUDIENCE_MAX),
         }
-    }
-
-    fn people(&self) -> &[Choices] {
-        &self.assignees[..1]
     }
 }
 

@@ -25,6 +25,7 @@ mod objects;
 mod on_call;
 mod outcome;
 mod overrides;
+mod picker;
 mod postmortem;
 mod prose;
 mod reports;

@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 
 use askama::Template;
 use axum::Form;
+use http::StatusCode;
 use pd_api::incidents::page::policy_of;
-use pd_api::rest::error::ApiResult;
+use pd_api::rest::error::{ApiResult, Error};
 use pd_api::routes::Routes;
 use pd_api::view::View;
+use pd_base::kind::Kind;
 use pd_domain::access::Access::{Observe, Respond};
-use pd_domain::id::{ObjectId, PolicyId, UserId};
+use pd_domain::id::{PolicyId, ServiceId, UserId};
 use pd_domain::query::on_call::cover::may_respond;
 use pd_domain::query::on_call::{OnCallQuery, on_call_entries};
 use pd_domain::span::Span;
@@ -19,13 +21,14 @@ use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::incident::Urgency;
 use pd_wire::rest::page::PageCreate;
-use pd_wire::rest::reference::ReferenceInput;
 use serde::Deserialize;
 
 use super::context::AppContext;
 use super::frame::{self, Frame, PAGE};
 use super::outcome::Outcome;
-use super::row::{Choices, choices};
+use super::picker::{PAGEABLE, Suggestions};
+use super::prose::Prose;
+use crate::sign_in::browser::render;
 
 pub(crate) fn routes() -> Routes {
     Routes::default()
@@ -37,8 +40,9 @@ pub(crate) fn routes() -> Routes {
 #[template(path = "page.html")]
 struct PageForm {
     frame: Frame,
-    targets: [Choices; 3],
-    form_id: String,
+    targets: Suggestions,
+    form: Fields,
+    problem: Option<Prose>,
 }
 
 /// Returns the users who are currently on call, by policy and level.
@@ -55,51 +59,59 @@ pub(crate) fn on_call_now(
     found
 }
 
-async fn show(cx: AppContext) -> ApiResult {
+/// Suggests whom to page, with who is on call for each team and service.
+pub(crate) fn targets(cx: &AppContext) -> Result<Suggestions, Error> {
     let state = &cx.cx.state;
     let view = cx.cx.view()?;
     let on_call = on_call_now(&view, Vec::new());
-    let label = |name: &str, policy: PolicyId| {
+    Ok(PAGEABLE.suggestions_with(cx, |kind, id| {
+        if kind == Kind::User {
+            let remark = if state.absences.is_absent(id.into(), cx.now) { "time off" } else { "" };
+            return may_respond(state, id.into()).then(|| remark.to_owned());
+        }
+        let policy = match state.services.get(&ServiceId::from(id)) {
+            Some(service) => (!service.disabled).then_some(service.escalation_policy)?,
+            None => policy_of(state, id).ok()?,
+        };
         let first = on_call.get(&policy).and_then(|levels| levels.values().next());
-        format!(
-            "{name}: {}",
-            first.map_or_else(|| "nobody is on call".to_owned(), |users| view.user_names(users))
-        )
-    };
-    frame::show(&PageForm {
-        frame: cx.frame(PAGE, ""),
-        targets: [
-            choices("Teams (current on-call)", &state.teams, |team| {
-                Some(label(&team.name, policy_of(state, team.id.object_id()).ok()?))
-            }),
-            choices("Services (current on-call)", &state.services, |service| {
-                (!service.disabled).then(|| label(&service.name, service.escalation_policy))
-            }),
-            choices("People", &state.users, |user| {
-                let time_off = if state.absences.is_absent(user.id, cx.now) { " (time off)" } else { "" };
-                may_respond(&cx.cx.state, user.id).then(|| format!("{}{time_off}", user.name))
-            }),
-        ],
-        form_id: cx.cx.deps().ids.uuid(cx.now).to_string(),
-    })
+        Some(first.map_or_else(|| "nobody is on call".to_owned(), |users| view.user_names(users)))
+    }))
 }
 
-#[derive(Deserialize)]
+impl PageForm {
+    fn new(cx: &AppContext, typed: Fields, problem: Option<Prose>) -> Result<Self, Error> {
+        let form = Fields { form: cx.cx.deps().ids.uuid(cx.now).to_string(), ..typed };
+        Ok(Self { frame: cx.frame(PAGE, ""), targets: targets(cx)?, form, problem })
+    }
+}
+
+async fn show(cx: AppContext) -> ApiResult {
+    frame::show(&PageForm::new(&cx, Fields::default(), None)?)
+}
+
+#[derive(Default, Deserialize)]
 struct Fields {
-    /// The ID of a team, a service or a user.
-    whom: ObjectId,
+    /// A team, a service or a user.
+    whom: String,
     title: String,
     details: String,
-    urgency: Urgency,
+    urgency: Option<Urgency>,
     form: String,
 }
 
 async fn page(mut cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
+    let target = match PAGEABLE.reference(&cx, &form.whom) {
+        Ok(target) => target,
+        Err(error) => {
+            let problem = Prose::new(format!("nobody was paged: {error}"));
+            return Ok(render(StatusCode::BAD_REQUEST, &PageForm::new(&cx, form, Some(problem))?));
+        }
+    };
     let page = PageCreate {
-        target: ReferenceInput { id: form.whom.to_string(), kind: None },
+        target,
         message: form.title,
         details: Some(form.details.replace("\r\n", "\n")),
-        urgency: Some(form.urgency),
+        urgency: form.urgency,
         priority: None,
         service: None,
     };

@@ -7,17 +7,14 @@ use axum::extract::Query;
 use http::StatusCode;
 use pd_api::rest::error::{ApiResult, Error};
 use pd_api::routes::Routes;
-use pd_base::kind::Kind;
 use pd_base::zone::Zone;
 use pd_domain::access::Access::Respond;
 use pd_domain::id::ScheduleId;
 use pd_domain::on_call::schedule::Schedule;
-use pd_domain::query::on_call::cover::may_respond;
 use pd_domain::span::Span;
 use pd_domain::user::User;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
-use pd_wire::rest::reference::ReferenceInput;
 use pd_wire::rest::schedule::{OverrideCreate, OverridesCreate, OverridesCreated};
 use serde::Deserialize;
 
@@ -25,7 +22,8 @@ use super::context::{AppContext, invalid_time};
 use super::frame::{self, Frame, ON_CALL};
 use super::on_call::{self, parse_span, span_text};
 use super::outcome::Outcome;
-use super::row::{Choices, choices};
+use super::picker::{PEOPLE, Suggestions};
+use super::prose::Prose;
 
 const PATH: &str = "/app/on_call/override";
 
@@ -49,9 +47,9 @@ struct OverridePage {
     frame: Frame,
     schedule_name: String,
     form: Fields,
-    users: [Choices; 1],
+    people: Suggestions,
     preview: Option<Preview>,
-    problem: Option<String>,
+    problem: Option<Prose>,
 }
 
 struct Preview {
@@ -77,9 +75,9 @@ impl Fields {
         Ok(Span { start, end })
     }
 
-    fn to_override(&self, span: Span) -> OverrideCreate {
-        let user = ReferenceInput::new(Kind::User, &self.user);
-        OverrideCreate { start: span.start.to_iso(), end: span.end.to_iso(), user }
+    fn to_override(&self, cx: &AppContext, span: Span) -> Result<OverrideCreate, Error> {
+        let user = PEOPLE.reference(cx, &self.user).map_err(Error::invalid)?;
+        Ok(OverrideCreate { start: span.start.to_iso(), end: span.end.to_iso(), user })
     }
 }
 
@@ -87,19 +85,20 @@ async fn show(cx: AppContext, Query(form): Query<Fields>) -> ApiResult {
     let schedule = cx.cx.object::<Schedule>(&form.schedule)?;
     let mut preview = None;
     let mut problem = None;
-    if !form.user.is_empty() {
+    if !form.user.is_empty() || !form.until.is_empty() {
         match make_preview(&cx, &schedule, &form).await {
             Ok(result) => preview = Some(result),
             // Show the form again with the error, so that the user does not have to retype anything.
-            Err(error) if error.status() == StatusCode::BAD_REQUEST => problem = Some(error.text()),
+            Err(error) if error.status() == StatusCode::BAD_REQUEST => {
+                problem = Some(Prose::of_error(&error.text()))
+            }
             Err(error) => return Err(error),
         }
     }
-    let responder = |user: &User| may_respond(&cx.cx.state, user.id).then(|| user.name.to_string());
     frame::show(&OverridePage {
         frame: cx.frame(ON_CALL, ""),
         schedule_name: schedule.name.to_string(),
-        users: [choices("People", &cx.cx.state.users, responder)],
+        people: PEOPLE.responders(&cx),
         form,
         preview,
         problem,
@@ -108,7 +107,7 @@ async fn show(cx: AppContext, Query(form): Query<Fields>) -> ApiResult {
 
 async fn make_preview(cx: &AppContext, schedule: &Schedule, form: &Fields) -> Result<Preview, Error> {
     let span = form.span(cx)?;
-    let new = form.to_override(span);
+    let new = form.to_override(cx, span)?;
     let One(effect) =
         cx.call(endpoints::PREVIEW_OVERRIDES.send_to(schedule.id.as_str(), single(&new))).await?;
     let zone = Zone::named_or_utc(&schedule.time_zone);
@@ -121,8 +120,8 @@ async fn make_preview(cx: &AppContext, schedule: &Schedule, form: &Fields) -> Re
         (who, span_text(cx, parse_span(&change.start, Some(&change.end))) + &more)
     });
     Ok(Preview {
+        user_name: cx.cx.object::<User>(&new.user.id)?.name.to_string(),
         new,
-        user_name: cx.cx.object::<User>(&form.user)?.name.to_string(),
         when: span_text(cx, span),
         when_in_schedule: (!has_same_offset)
             .then(|| format!("{} in {}", zone.format_range(start, span.end, cx.now), zone.name())),
@@ -133,7 +132,7 @@ async fn make_preview(cx: &AppContext, schedule: &Schedule, form: &Fields) -> Re
 
 async fn confirm(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
     let schedule = cx.cx.object::<Schedule>(&form.schedule)?;
-    let outcome = create(&cx, schedule.id, form.to_override(form.span(&cx)?)).await?;
+    let outcome = create(&cx, schedule.id, form.to_override(&cx, form.span(&cx)?)?).await?;
     Ok(cx.done(on_call::PATH, outcome))
 }
 

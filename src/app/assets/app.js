@@ -192,7 +192,7 @@ function takeKey(event) {
     if (control.closest('.chosen') && !all('.row :checked').length) box?.click();
     if (control.matches('input')) control.focus();
     else control.click();
-    if (control.matches('summary')) all('textarea, select', control.parentElement ?? control)[0]?.focus();
+    if (control.matches('summary')) all('textarea, [list]', control.parentElement ?? control)[0]?.focus();
   }
   event.preventDefault();
 }
