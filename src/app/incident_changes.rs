@@ -309,31 +309,8 @@ impl Change<'_> {
         Ok(incident)
     }
 
-    /// Returns the users that this change paged, and their destinations. The users are read from the new timeline
-    /// entries.
     fn newly_paged(&mut self) -> Result<Recipients, Error> {
-        self.cx.reload();
-        let number = IncidentNumber::new(self.number);
-        let Some(incident) = self.cx.cx.state.incidents.get(&number) else {
-            return Ok(Recipients::default());
-        };
-        let first_new = self.before.incidents.get(&number).map_or(0, |earlier| earlier.log_entries_total());
-        let mut paged: Vec<UserId> = Vec::new();
-        for (_, entry) in incident.log_entries().filter(|(index, _)| *index >= first_new) {
-            let users = match &entry.what {
-                LogEntryKind::Escalated { users, .. }
-                | LogEntryKind::Assigned { users }
-                | LogEntryKind::RespondersRequested { users, .. } => users.as_slice(),
-                LogEntryKind::FallbackPaged { user } => std::slice::from_ref(user),
-                _ => continue,
-            };
-            for user in users {
-                if !paged.contains(user) {
-                    paged.push(*user);
-                }
-            }
-        }
-        Ok(self.cx.cx.view()?.paged_recipients(paged, incident.urgency))
+        paged_since(self.cx, &self.before, IncidentNumber::new(self.number))
     }
 
     /// Adds any paged users to the outcome, without warning if there are none. Use this for changes that do not
@@ -371,6 +348,36 @@ impl Change<'_> {
             }],
         }
     }
+}
+
+/// Returns the users whom the incident has paged since `before`, and their destinations. The users are read from the
+/// new timeline entries.
+pub(crate) fn paged_since(
+    cx: &mut AppContext,
+    before: &State,
+    number: IncidentNumber,
+) -> Result<Recipients, Error> {
+    cx.reload();
+    let Some(incident) = cx.cx.state.incidents.get(&number) else {
+        return Ok(Recipients::default());
+    };
+    let first_new = before.incidents.get(&number).map_or(0, |earlier| earlier.log_entries_total());
+    let mut paged: Vec<UserId> = Vec::new();
+    for (_, entry) in incident.log_entries().filter(|(index, _)| *index >= first_new) {
+        let users = match &entry.what {
+            LogEntryKind::Escalated { users, .. }
+            | LogEntryKind::Assigned { users }
+            | LogEntryKind::RespondersRequested { users, .. } => users.as_slice(),
+            LogEntryKind::FallbackPaged { user } => std::slice::from_ref(user),
+            _ => continue,
+        };
+        for user in users {
+            if !paged.contains(user) {
+                paged.push(*user);
+            }
+        }
+    }
+    Ok(cx.cx.view()?.paged_recipients(paged, incident.urgency))
 }
 
 fn status_change(status: IncidentStatus) -> IncidentUpdate {

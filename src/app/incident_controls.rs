@@ -22,31 +22,15 @@ const AUDIENCE_MAX: usize = 10;
 /// The least severe priority level at which an incident is expected to have status updates.
 const MAJOR_PRIORITY: u8 = 2;
 
-/// All actions, in menu order.
-const ALL: [Act; 23] = [
-    Act::Join,
-    Act::Decline,
-    Act::Acknowledge,
-    Act::Note,
-    Act::Update,
-    Act::Ask,
-    Act::Lead,
-    Act::Bridge,
-    Act::Priority,
-    Act::Rename,
-    Act::MergeHere,
-    Act::Link,
-    Act::Snooze,
-    Act::Escalate,
-    Act::Assign,
-    Act::TakeOver,
-    Act::Raise,
-    Act::Lower,
-    Act::Unacknowledge,
-    Act::Subscribe,
-    Act::Unsubscribe,
-    Act::Rate,
-    Act::Resolve,
+/// All actions in menu order, under their headings.
+const MENU: [(&str, &[Act]); 4] = [
+    ("People", &[Act::Join, Act::Decline, Act::Ask, Act::Lead, Act::Escalate, Act::Assign, Act::TakeOver]),
+    ("Communication", &[Act::Note, Act::Update, Act::Bridge, Act::Subscribe, Act::Unsubscribe]),
+    (
+        "Paging",
+        &[Act::Acknowledge, Act::Snooze, Act::Raise, Act::Lower, Act::Unacknowledge, Act::Rate, Act::Resolve],
+    ),
+    ("Details", &[Act::Priority, Act::Rename, Act::MergeHere, Act::Link]),
 ];
 /// Actions that are shown as buttons rather than in the menu.
 const FREQUENT: [Act; 3] = [Act::Decline, Act::Note, Act::Resolve];
@@ -56,7 +40,8 @@ pub(crate) struct Controls<'a> {
     /// The label and path of the link that serves as the primary action once the incident is resolved.
     pub(crate) primary_link: Option<(String, String)>,
     pub(crate) frequent: Vec<Control<'a>>,
-    pub(crate) menu: Vec<Control<'a>>,
+    pub(crate) menu: Vec<(&'static str, Vec<Control<'a>>)>,
+    pub(crate) may_declare: bool,
 }
 
 /// A button, or an expandable section that contains a form.
@@ -107,14 +92,27 @@ impl Fields {
 impl<'a> Controls<'a> {
     pub(crate) fn new(cx: &AppContext, incident: &Incident, frame: &'a Frame, fields: &'a Fields) -> Self {
         let available = Vec::from_iter(
-            ALL.into_iter()
+            MENU.iter()
+                .flat_map(|(_, acts)| *acts)
+                .copied()
                 .filter(|act| is_permitted(cx, incident, *act) && is_applicable(cx, incident, *act)),
         );
         let primary = preferences(cx, incident).iter().copied().find(|act| available.contains(act));
         let control = |act| Control { act, is_primary: primary == Some(act), frame, fields };
-        let secondary = available.into_iter().filter(|act| primary != Some(*act)).map(control);
-        let (frequent, menu) = secondary.partition(|control| FREQUENT.contains(&control.act));
-        Self { primary: primary.map(control), primary_link: primary_link(incident), frequent, menu }
+        let is_secondary = |act: &Act| available.contains(act) && primary != Some(*act);
+        let mut menu = Vec::new();
+        for (heading, acts) in MENU {
+            let in_menu = acts.iter().copied().filter(|act| is_secondary(act) && !FREQUENT.contains(act));
+            menu.push((heading, Vec::from_iter(in_menu.map(control))));
+        }
+        menu.retain(|(_, controls)| !controls.is_empty());
+        Self {
+            primary: primary.map(control),
+            primary_link: primary_link(incident),
+            frequent: FREQUENT.into_iter().filter(is_secondary).map(control).collect(),
+            menu,
+            may_declare: available.contains(&Act::Priority),
+        }
     }
 }
 

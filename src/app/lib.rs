@@ -17,6 +17,7 @@ mod incident_controls;
 mod incident_details;
 mod incidents;
 mod invite;
+mod major_incident;
 mod manual_page;
 mod me;
 mod middleware;
@@ -85,6 +86,7 @@ fn pages() -> Routes {
         services::routes(),
         objects::routes(),
         reports::routes(),
+        major_incident::routes(),
         me::routes(),
         sign_in::terminal::routes(),
     ];
