@@ -1,11 +1,15 @@
 //! Parses and validates incident action forms. `incident_changes` performs the actions.
 
+use std::collections::BTreeSet;
+
 use pd_api::rest::error::{ApiResult, Error};
 use pd_api::rest::query::Query;
 use pd_api::routes::Routes;
 use pd_base::text::count_of;
 use pd_domain::access::Access::Respond;
+use pd_domain::id::IncidentNumber;
 use pd_domain::on_call::policy::EscalationPolicy;
+use pd_domain::state::State;
 use pd_wire::endpoint::{BodyLimit, SelfService, undocumented};
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
@@ -135,10 +139,7 @@ fn value_of(cx: &AppContext, act: Act, value: &str, policy: &str) -> Result<Stri
 
 /// Parses lists such as `12, #13 14` into sorted incident numbers. Fails with `hint` if the input is empty or
 /// invalid.
-pub(crate) fn parse_numbers<'a>(
-    lists: impl IntoIterator<Item = &'a str>,
-    hint: &str,
-) -> Result<Vec<u64>, Error> {
+fn parse_numbers<'a>(lists: impl IntoIterator<Item = &'a str>, hint: &str) -> Result<Vec<u64>, Error> {
     let words =
         lists.into_iter().flat_map(|list| list.split([',', ' ', '#'])).filter(|word| !word.is_empty());
     let parsed: Result<Vec<u64>, _> = words.take(SELECTED_MAX + 1).map(str::parse).collect();
@@ -149,6 +150,36 @@ pub(crate) fn parse_numbers<'a>(
     }
     numbers.sort_unstable();
     Ok(numbers)
+}
+
+/// Parses the incidents to merge into `target`, such as `12, 20-31`. A range skips the target and resolved incidents,
+/// because some alerts of a storm will already have recovered.
+pub(crate) fn parse_merged(state: &State, text: &str, target: u64) -> Result<Vec<u64>, Error> {
+    const HINT: &str = "enter incident numbers or ranges, such as 12, 20-31";
+    let text = Vec::from_iter(text.split(['-', '–']).map(str::trim)).join("-");
+    let mut numbers = BTreeSet::new();
+    for word in text.split([',', ' ']).filter(|word| !word.is_empty()) {
+        let Some((first, last)) = word.split_once('-') else {
+            numbers.extend(parse_numbers([word], HINT)?);
+            continue;
+        };
+        let [first, last] = [first, last].map(|end| end.trim_start_matches('#').parse::<u64>().ok());
+        let (first, last) =
+            first.zip(last).filter(|(first, last)| first <= last).ok_or_else(|| Error::invalid(HINT))?;
+        if last > state.incidents_total {
+            return Err(Error::invalid(format!("there is no incident #{last}")));
+        }
+        if last - first > SELECTED_MAX as u64 || numbers.len() > SELECTED_MAX {
+            return Err(Error::too_large(format!("select at most {SELECTED_MAX} incidents")));
+        }
+        let in_range = state.incidents.range(IncidentNumber::new(first)..=IncidentNumber::new(last));
+        let open = in_range.filter(|(_, incident)| incident.is_open()).map(|(number, _)| number.get());
+        numbers.extend(open.filter(|number| *number != target));
+    }
+    if numbers.is_empty() {
+        return Err(Error::invalid(format!("that includes no other open incident; {HINT}")));
+    }
+    Ok(numbers.into_iter().collect())
 }
 
 async fn undo(cx: AppContext, body: String) -> ApiResult {

@@ -23,7 +23,7 @@ use pd_wire::rest::responder::{NewTarget, RequestCreate, RequestReply};
 use pd_wire::rest::status_update::{Recipients, StatusUpdateCreate, Subscriber, Subscribers};
 
 use super::context::AppContext;
-use super::incident_actions::{Act, Form, parse_numbers};
+use super::incident_actions::{Act, Form, parse_merged};
 use super::outcome::Outcome;
 use super::row::name_some;
 
@@ -50,8 +50,7 @@ pub(crate) async fn perform(cx: &mut AppContext, form: &Form) -> Result<Outcome,
         Act::Bridge => change.set_bridge().await,
         Act::Merge => change.merge(&form.numbers[1..]).await,
         Act::MergeHere => {
-            let mut sources = parse_numbers([form.text.as_str()], "enter incident numbers, such as 12, 13")?;
-            sources.dedup();
+            let sources = parse_merged(&change.before, &form.text, change.number)?;
             change.merge(&sources).await
         }
         Act::Note => change.add_note().await,

@@ -17,7 +17,7 @@ use serde::Deserialize;
 
 use super::context::AppContext;
 use super::frame::{self, Frame, INCIDENTS, Tab, query};
-use super::row::{Choices, Row, assignee_names, by_name, choices};
+use super::row::{Choices, Row, assignee_names, by_name, choices, merged_into};
 
 const PAGE_ROWS: usize = 50;
 /// Maximum number of resolved incidents to search, newest first. Each one has to be read from the archive.
@@ -140,7 +140,9 @@ async fn resolved(cx: &AppContext, filter: &IncidentFilter) -> Result<Vec<Row>, 
         let Some(found) = cx.find_number(number).await? else { continue };
         let view = cx.view_of(found.closed())?;
         let incident = found.incident();
-        if !incident.is_open() && matches(&view, incident) {
+        // A merged incident is part of another one, so only a search finds it.
+        let is_folded = filter.q.is_empty() && merged_into(incident).is_some();
+        if !incident.is_open() && !is_folded && matches(&view, incident) {
             rows.push(Row::new(&view, incident));
         }
         if rows.len() > filter.from.saturating_add(PAGE_ROWS) {

@@ -171,6 +171,8 @@ fn timeline(details: &IncidentDetails, show_all: bool, time_format: &TimeFormat)
         shown.retain(|entry| {
             Some(&entry.head.id) == oldest.as_ref() || !ROUTINE.contains(&entry.head.kind.as_str())
         });
+        shown
+            .dedup_by(|older, newer| [older, newer].iter().all(|entry| entry.head.kind == "merge_log_entry"));
         shown.truncate(ENTRIES_MAX);
     }
     let entries = shown.iter().rev().map(|entry| {

@@ -171,7 +171,8 @@ fn every_incident_button_performs_its_action() {
     bob.open(&url).shows(200, &["Responderscarol"]);
     let list = bob.open(&office.url("/app/incidents"));
     bob.press(&list, "Merge into oldest", &[("n", "2,1")]).shows(200, &["Merged", "2 alerts"]);
-    bob.open(&office.url("/app/incidents?status=resolved")).shows(200, &["queue grows"]);
+    assert!(!bob.open(&office.url("/app/incidents?status=resolved")).text().contains("queue grows"));
+    bob.open(&office.url("/app/incidents?status=resolved&q=queue")).shows(200, &["queue grows"]);
 }
 
 #[test]
