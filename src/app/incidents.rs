@@ -1,5 +1,7 @@
 //! `/app/incidents`: the incident list, with filters and search.
 
+use std::sync::Arc;
+
 use askama::Template;
 use axum::extract::Query;
 use pd_api::rest::error::{ApiResult, Error};
@@ -11,13 +13,15 @@ use pd_domain::id::{IncidentNumber, ObjectId, TeamId};
 use pd_domain::incident::Incident;
 use pd_domain::query::incidents::involvement::OwnIncidents;
 use pd_domain::query::privacy::without_keys;
-use pd_domain::state::OpenCount;
+use pd_domain::state::{OpenCount, State};
+use pd_domain::user::team::Team;
 use pd_store::archive::{self, Sort};
 use serde::Deserialize;
 
 use super::context::AppContext;
 use super::frame::{self, Frame, INCIDENTS, Tab, query};
 use super::row::{Choices, Row, assignee_names, by_name, choices, merged_into};
+use super::team_switcher::TeamSwitcher;
 
 const PAGE_ROWS: usize = 50;
 /// Maximum number of resolved incidents to search, newest first. Each one has to be read from the archive.
@@ -53,6 +57,9 @@ impl IncidentFilter {
 #[template(path = "incidents.html")]
 struct List {
     frame: Frame,
+    /// Absent if the filter names an owner, which takes precedence.
+    switcher: Option<TeamSwitcher>,
+    team: Option<Arc<Team>>,
     wanted: IncidentFilter,
     tabs: Vec<Tab>,
     owners: [Choices; 2],
@@ -83,11 +90,12 @@ async fn list(cx: AppContext, Query(filter): Query<IncidentFilter>) -> ApiResult
             ("from", &from),
         ])
     };
-    let count = |field: fn(&OpenCount) -> u64| state.open_counts.values().map(field).sum::<u64>();
+    let team = cx.team().filter(|_| filter.of.is_empty());
+    let counts = open_counts(state, team);
     let tabs = [
-        ("", format!("Open {}", count(|counts| counts.triggered + counts.acknowledged))),
-        ("triggered", format!("Triggered {}", count(|counts| counts.triggered))),
-        ("held", format!("Held {}", count(|counts| counts.held))),
+        ("", format!("Open {}", counts.triggered + counts.acknowledged)),
+        ("triggered", format!("Triggered {}", counts.triggered)),
+        ("held", format!("Held {}", counts.held)),
         ("resolved", "Resolved".to_owned()),
     ];
     let tab = |(status, label): (&str, String)| Tab {
@@ -99,6 +107,11 @@ async fn list(cx: AppContext, Query(filter): Query<IncidentFilter>) -> ApiResult
     rows.truncate(PAGE_ROWS);
     frame::show(&List {
         frame: cx.frame(INCIDENTS, &link(&filter.status, filter.from)),
+        switcher: filter
+            .of
+            .is_empty()
+            .then(|| cx.team_switcher(&cx.frame(INCIDENTS, &link(&filter.status, 0)))),
+        team: team.cloned(),
         tabs: tabs.map(tab).into(),
         owners: [choices("Teams", &state.teams, by_name), choices("Services", &state.services, by_name)],
         all_numbers: Vec::from_iter(rows.iter().map(|row| row.number.to_string())).join(","),
@@ -107,6 +120,28 @@ async fn list(cx: AppContext, Query(filter): Query<IncidentFilter>) -> ApiResult
         is_resolved: status == Some(Phase::Resolved),
         wanted: filter,
     })
+}
+
+fn open_counts(state: &State, team: Option<&Arc<Team>>) -> OpenCount {
+    let mut total = OpenCount::default();
+    let Some(team) = team else {
+        for service in state.open_counts.values() {
+            total.triggered += service.triggered;
+            total.acknowledged += service.acknowledged;
+            total.held += service.held;
+        }
+        return total;
+    };
+    // The counts by service would miss the incidents that were reassigned to this team.
+    for incident in state.incidents.values().filter(|incident| team.policies.contains(&incident.policy)) {
+        match incident.phase() {
+            Phase::Triggered => total.triggered += 1,
+            Phase::Acknowledged | Phase::Snoozed => total.acknowledged += 1,
+            Phase::Held => total.held += 1,
+            Phase::Resolved => {}
+        }
+    }
+    total
 }
 
 /// Returns one page of open incidents, plus one extra row if there is a next page.
@@ -155,7 +190,11 @@ async fn resolved(cx: &AppContext, filter: &IncidentFilter) -> Result<Vec<Row>, 
 fn matcher<'a>(cx: &'a AppContext, filter: &'a IncidentFilter) -> impl Fn(&View<'_>, &Incident) -> bool + 'a {
     let words = filter.q.to_lowercase();
     let owner = filter.of.parse::<ObjectId>().ok();
-    let team = owner.and_then(|id| cx.cx.state.teams.get(&TeamId::from(id)));
+    let team = if filter.of.is_empty() {
+        cx.team()
+    } else {
+        owner.and_then(|id| cx.cx.state.teams.get(&TeamId::from(id)))
+    };
     let own = (filter.of == "me").then(|| OwnIncidents::new(&cx.cx.state, cx.user.id, cx.now));
     let requested_level = filter.priority.trim_start_matches(['P', 'p']).parse::<u8>().ok();
     move |view, incident| {

@@ -34,6 +34,7 @@ mod row;
 mod services;
 mod shift_chart;
 mod sign_in;
+mod team_switcher;
 
 use std::sync::Arc;
 
@@ -87,6 +88,7 @@ fn pages() -> Routes {
         objects::routes(),
         reports::routes(),
         major_incident::routes(),
+        team_switcher::routes(),
         me::routes(),
         sign_in::terminal::routes(),
     ];

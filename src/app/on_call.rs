@@ -37,6 +37,7 @@ use super::frame::{self, Frame, ON_CALL, Tab, query};
 use super::outcome::Outcome;
 use super::row::name_some;
 use super::shift_chart::ShiftChart;
+use super::team_switcher::TeamSwitcher;
 
 pub(crate) const PATH: &str = "/app/on_call";
 /// Maximum number of schedules on the page. The others can be found by searching.
@@ -82,6 +83,7 @@ struct Fields {
 #[template(path = "on_call.html")]
 struct OnCall {
     frame: Frame,
+    switcher: TeamSwitcher,
     words: String,
     tabs: Vec<Tab>,
     shifts: OwnShifts,
@@ -123,6 +125,7 @@ async fn show(cx: AppContext, Query(params): Query<Fields>) -> ApiResult {
     let mut all = Vec::from_iter(
         all.filter(|schedule| schedule.name.to_lowercase().contains(params.q.to_lowercase().trim())),
     );
+    all.retain(|schedule| cx.is_in_team(Kind::Schedule, schedule.id));
     all.sort_by_cached_key(|schedule| !schedule.includes_user(me, cx.now));
     let link = |weeks: u8| query(&[("weeks", &weeks.to_string()), ("q", &params.q)]);
     let tab = |(count, label): (u8, &str)| Tab {
@@ -134,11 +137,13 @@ async fn show(cx: AppContext, Query(params): Query<Fields>) -> ApiResult {
     let own = Vec::from_iter(state.schedules.referrers(me).map(|schedule| &**schedule));
     let own_cost =
         own.iter().map(|schedule| view.state.render_cost(schedule.id, range)).fold(0, u64::saturating_add);
+    let frame = cx.frame(ON_CALL, &link(weeks));
     frame::show(&OnCall {
         shifts: own_shifts(&cx, &overview),
         agenda: (own_cost <= COST_MAX).then(|| Agenda::own(&cx, &view, &own, range).folded_after(OWN_DAYS)),
         may_invite: cx.cx.access() >= Configure,
-        frame: cx.frame(ON_CALL, &link(weeks)),
+        switcher: cx.team_switcher(&frame),
+        frame,
         tabs: [(1, "1 week"), (2, "2 weeks"), (4, "4 weeks")].map(tab).into(),
         schedules: all.iter().take(SCHEDULES_MAX).map(|schedule| card(&cx, &view, schedule, range)).collect(),
         is_searchable: state.schedules.len() > LISTED_MAX,

@@ -31,6 +31,7 @@ const fn picker(id: &'static str, noun: &'static str, kinds: &'static [Kind]) ->
 }
 
 pub(crate) const PEOPLE: Picker = picker("people", "person", &[Kind::User]);
+pub(crate) const TEAMS: Picker = picker("teams", "team", &[Kind::Team]);
 pub(crate) const POLICIES: Picker = picker("policies", "escalation policy", &[Kind::Policy]);
 pub(crate) const PAGEABLE: Picker =
     picker("pageable", "team, service or person", &[Kind::Team, Kind::Service, Kind::User]);
