@@ -13,6 +13,8 @@ use pd_api::rest::context::Api;
 use super::middleware::compress;
 
 pub(crate) const STYLE: &str = include_str!("assets/app.css");
+/// Styles for calendars, reports and setup. The incident screens must load in one round trip, so they omit these.
+pub(crate) const MANAGE_STYLE: &str = include_str!("assets/manage.css");
 const JAVASCRIPT: &str = "text/javascript; charset=utf-8";
 
 /// The app's script with its comments stripped. The script and a page must both fit in the first round trip, and
@@ -22,7 +24,8 @@ static SCRIPT: LazyLock<String> = LazyLock::new(|| without_comment_lines(include
 /// Returns the security headers for a page that loads these files.
 pub(crate) fn page_headers(referrer_policy: &'static str) -> html::Headers {
     const SOURCES: &str = "script-src 'self'; connect-src 'self'; img-src 'self'; manifest-src 'self'";
-    static POLICY: LazyLock<String> = LazyLock::new(|| html::content_policy(&[html::STYLE, STYLE], SOURCES));
+    static POLICY: LazyLock<String> =
+        LazyLock::new(|| html::content_policy(&[html::STYLE, STYLE, MANAGE_STYLE], SOURCES));
     html::headers(&POLICY, referrer_policy)
 }
 
@@ -57,7 +60,8 @@ pub(crate) fn router() -> Router<Arc<Api>> {
 /// Blanks out comment lines instead of removing them, so that line numbers in browser errors match the source.
 fn without_comment_lines(script: &str) -> String {
     let is_comment = |line: &str| ["//", "/*", "*"].iter().any(|start| line.trim_start().starts_with(start));
-    Vec::from_iter(script.lines().map(|line| if is_comment(line) { "" } else { line })).join("\n")
+    Vec::from_iter(script.lines().map(|line| if is_comment(line) { "" } else { line.trim_start() }))
+        .join("\n")
 }
 
 /// The offline page. The service worker caches it, and shows it in place of any page that fails to load.

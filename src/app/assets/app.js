@@ -125,6 +125,8 @@ async function send(form, button) {
     if (!answer.ok && !isScreen) return warn(why ? `${failure}: ${why}` : `Probably ${failure}: the server returned HTTP ${answer.status}.`);
     if (!isScreen) return location.assign(answer.url);
     generation += 1;
+    if (!all('#manage-style').length) document.head.append(...all('#manage-style', page));
+    all('header nav').forEach((nav, index) => nav.replaceWith(all('header nav', page)[index].cloneNode(true)));
     all('main')[0].replaceWith(all('main', page)[0]);
     if (answer.redirected && new URL(answer.url).pathname !== location.pathname) scrollTo(0, 0);
     all('[autofocus]')[0]?.focus();
