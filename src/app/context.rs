@@ -10,9 +10,11 @@ use pd_api::replies::incident_status::Reader;
 use pd_api::rest::auth::sha256_hex;
 use pd_api::rest::context::{Api, RequestContext};
 use pd_api::rest::error::Error;
+use pd_base::address;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
 use pd_base::time::parse::{TimeError, TimeParser};
+use pd_base::zone::Zone;
 use pd_domain::incident::Incident;
 use pd_domain::query::access::authorization::authorize_incident;
 use pd_domain::user::User;
@@ -79,6 +81,14 @@ impl AppContext {
     /// Returns a parser for times that the user enters, in their time zone.
     pub(crate) fn time_parser(&self) -> TimeParser {
         TimeParser::new(self.reader.zone.clone(), self.now)
+    }
+
+    /// Shows and parses times in the query's `zone`, if it has one, instead of the user's own.
+    pub(crate) fn use_requested_zone(&mut self) -> Result<(), Error> {
+        if let Some(typed) = self.cx.query.get("zone") {
+            self.reader.zone = Zone::named_or_utc(&address::time_zone(typed).map_err(Error::invalid)?);
+        }
+        Ok(())
     }
 
     /// Reloads the state, so that it includes the changes that this request has made.

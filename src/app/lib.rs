@@ -7,6 +7,7 @@
 mod agenda;
 mod assets;
 mod board;
+mod calendar;
 mod context;
 mod frame;
 mod html_urls;
@@ -32,7 +33,6 @@ mod prose;
 mod reports;
 mod row;
 mod services;
-mod shift_chart;
 mod sign_in;
 mod team_switcher;
 
@@ -89,6 +89,7 @@ fn pages() -> Routes {
         reports::routes(),
         major_incident::routes(),
         team_switcher::routes(),
+        calendar::routes(),
         me::routes(),
         sign_in::terminal::routes(),
     ];

@@ -22,11 +22,11 @@ use pd_domain::user::team::Team;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::Many;
 
+use super::calendar::Calendar;
 use super::context::AppContext;
 use super::frame::{self, Frame, ON_CALL, SERVICES, Section};
 use super::manual_page::on_call_now;
 use super::row::{Row, name_some};
-use super::shift_chart::ShiftChart;
 use super::{on_call, services};
 
 const ROWS_MAX: usize = 10;
@@ -49,7 +49,7 @@ struct ObjectPage {
     frame: Frame,
     kind: String,
     facts: Vec<(String, String)>,
-    chart: Option<ShiftChart>,
+    calendar: Option<Calendar>,
     incidents: Vec<Row>,
     /// Lists of other objects, each with its heading.
     related: Vec<(&'static str, Vec<Link>)>,
@@ -69,7 +69,7 @@ impl ObjectPage {
             frame: Frame { title: object.name().to_owned(), ..cx.frame(section, "") },
             kind: capitalized(T::KIND.names().label),
             facts: Vec::new(),
-            chart: None,
+            calendar: None,
             incidents: Vec::new(),
             related: Vec::new(),
             command: services::edit_command(object),
@@ -128,16 +128,19 @@ async fn policy(cx: AppContext, Path(id): Path<String>) -> ApiResult {
     page.show()
 }
 
-async fn schedule(cx: AppContext, Path(id): Path<String>) -> ApiResult {
+async fn schedule(mut cx: AppContext, Path(id): Path<String>) -> ApiResult {
     let schedule = cx.cx.object::<Schedule>(&id)?;
+    let calendar = Calendar::new(&mut cx, &schedule)?;
     let view = cx.cx.view()?;
-    let card = on_call::card(&cx, &view, &schedule, on_call::weeks_from_today(&cx, 2));
-    let now = card.now.map_or_else(|| "nobody".to_owned(), |(who, until)| format!("{who}, {until}"));
+    let now = match view.state.resolve_schedule(&schedule).shift(cx.now) {
+        Some(shift) => format!("{}, {}", view.name(shift.on_call.user), on_call::until(&cx, shift.span.end)),
+        None => "nobody".to_owned(),
+    };
     let mut page = ObjectPage::new(&cx, ON_CALL, &*schedule);
     page.add_fact("Description", schedule.description.as_deref());
     page.add_fact("On call now", Some(&now));
-    page.add_fact("Times shown in", Some(cx.reader.zone.name()));
-    page.chart = card.chart;
+    page.add_fact("Handoffs follow", Some(&schedule.time_zone));
+    page.calendar = Some(calendar);
     page.related = vec![
         ("Escalation policies", referrers(&view.state.policies, schedule.id)),
         ("Teams", referrers(&view.state.teams, schedule.id)),

@@ -32,11 +32,11 @@ use pd_wire::rest::shifts::{CoverCreate, Effect};
 use serde::Deserialize;
 
 use super::agenda::Agenda;
+use super::calendar::{self, COST_MAX, Entries, Timeline};
 use super::context::{AppContext, invalid_time};
 use super::frame::{self, Frame, ON_CALL, Tab, query};
 use super::outcome::Outcome;
 use super::row::name_some;
-use super::shift_chart::ShiftChart;
 use super::team_switcher::TeamSwitcher;
 
 pub(crate) const PATH: &str = "/app/on_call";
@@ -47,8 +47,6 @@ const LISTED_MAX: usize = 5;
 const OWN_DAYS: usize = 5;
 /// Maximum number of changed shifts that a message lists.
 const MOVES_MAX: usize = 2;
-/// Maximum cost of rendering one schedule, in the units of [`Schedule::cost`]. The limit keeps the page fast.
-const COST_MAX: u64 = 100_000;
 
 pub(crate) fn routes() -> Routes {
     Routes::default()
@@ -98,18 +96,18 @@ struct OnCall {
     tomorrow: Date,
 }
 
-pub(crate) struct ScheduleCard {
+struct ScheduleCard {
     id: ScheduleId,
     name: String,
     /// Who is on call, and until when.
-    pub(crate) now: Option<(String, String)>,
+    now: Option<(String, String)>,
     /// The end of the current shift, in ISO 8601.
     end: Option<String>,
     is_own_shift: bool,
     has_own_shifts: bool,
     may_override: bool,
     /// The shift chart, or `None` if the schedule has too many shifts to render.
-    pub(crate) chart: Option<ShiftChart>,
+    chart: Option<(Timeline, Agenda)>,
 }
 
 async fn show(cx: AppContext, Query(params): Query<Fields>) -> ApiResult {
@@ -160,10 +158,10 @@ pub(crate) fn weeks_from_today(cx: &AppContext, weeks: u8) -> Span {
     let zone = &cx.reader.zone;
     let today = zone.civil(cx.now).date();
     let end = today.saturating_add(i64::from(weeks).weeks());
-    Span { start: zone.instant(today.into()), end: zone.instant(end.into()) }
+    calendar::between(zone, today, end)
 }
 
-pub(crate) fn card(cx: &AppContext, view: &View<'_>, schedule: &Schedule, range: Span) -> ScheduleCard {
+fn card(cx: &AppContext, view: &View<'_>, schedule: &Schedule, range: Span) -> ScheduleCard {
     let resolved = view.state.resolve_schedule(schedule);
     let me = cx.user.id;
     let shift = resolved.shift(cx.now);
@@ -175,12 +173,13 @@ pub(crate) fn card(cx: &AppContext, view: &View<'_>, schedule: &Schedule, range:
         is_own_shift: shift.is_some_and(|shift| shift.on_call.user == me),
         has_own_shifts: schedule.includes_user(me, cx.now),
         may_override: authorize_shifts(view.state, cx.cx.principal(), schedule.id, |_| false).is_ok(),
-        chart: (view.state.render_cost(schedule.id, range) <= COST_MAX)
-            .then(|| ShiftChart::new(cx, view, schedule, &resolved.shifts(range), range)),
+        chart: Entries::new(cx, schedule, range).map(|entries| {
+            (Timeline::compact(&entries), Agenda::for_schedule(cx, view, schedule, range).folded_after(0))
+        }),
     }
 }
 
-fn until(cx: &AppContext, end: Timestamp) -> String {
+pub(crate) fn until(cx: &AppContext, end: Timestamp) -> String {
     if end < TIME_MAX { format!("until {}", cx.time(end)) } else { "until further notice".to_owned() }
 }
 

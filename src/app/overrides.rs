@@ -18,9 +18,10 @@ use pd_wire::rest::envelope::One;
 use pd_wire::rest::schedule::{OverrideCreate, OverridesCreate, OverridesCreated};
 use serde::Deserialize;
 
+use super::calendar;
 use super::context::{AppContext, invalid_time};
 use super::frame::{self, Frame, ON_CALL};
-use super::on_call::{self, parse_span, span_text};
+use super::on_call::{parse_span, span_text};
 use super::outcome::Outcome;
 use super::picker::{PEOPLE, Suggestions};
 use super::prose::Prose;
@@ -81,7 +82,8 @@ impl Fields {
     }
 }
 
-async fn show(cx: AppContext, Query(form): Query<Fields>) -> ApiResult {
+async fn show(mut cx: AppContext, Query(form): Query<Fields>) -> ApiResult {
+    cx.use_requested_zone()?;
     let schedule = cx.cx.object::<Schedule>(&form.schedule)?;
     let mut preview = None;
     let mut problem = None;
@@ -130,10 +132,12 @@ async fn make_preview(cx: &AppContext, schedule: &Schedule, form: &Fields) -> Re
     })
 }
 
-async fn confirm(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
+async fn confirm(mut cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
+    cx.use_requested_zone()?;
+    let span = form.span(&cx)?;
     let schedule = cx.cx.object::<Schedule>(&form.schedule)?;
-    let outcome = create(&cx, schedule.id, form.to_override(&cx, form.span(&cx)?)?).await?;
-    Ok(cx.done(on_call::PATH, outcome))
+    let outcome = create(&cx, schedule.id, form.to_override(&cx, span)?).await?;
+    Ok(cx.done(&calendar::path(&cx, &schedule, span), outcome))
 }
 
 /// Creates an override. The outcome reports the times that the server stored, and any conflicts.

@@ -2,6 +2,8 @@
 //!
 //! A picker accepts a suggestion, a name, an ID or a user's email address, but never a partial or ambiguous name.
 
+use std::sync::LazyLock;
+
 use askama::Template;
 use pd_base::config::nearest;
 use pd_base::error_text::excerpt;
@@ -42,6 +44,18 @@ pub(crate) struct Suggestions {
     pub(crate) id: &'static str,
     /// Each value, with a remark that may be empty.
     pub(crate) options: Vec<(String, String)>,
+}
+
+impl Suggestions {
+    pub(crate) fn time_zones() -> Self {
+        const REGIONS: [&str; 8] =
+            ["Africa/", "America/", "Asia/", "Atlantic/", "Australia/", "Europe/", "Pacific/", "UTC"];
+        static NAMES: LazyLock<Vec<String>> = LazyLock::new(|| {
+            let all = jiff::tz::db().available().map(|name| name.to_string());
+            all.filter(|name| REGIONS.iter().any(|region| name.starts_with(region))).collect()
+        });
+        Self { id: "zones", options: NAMES.iter().map(|name| (name.clone(), String::new())).collect() }
+    }
 }
 
 impl Picker {

@@ -154,7 +154,7 @@ impl Chromium {
     pub fn press(&mut self, name: &str) {
         let point = self.wait_for(&format!(
             "(() => {{
-                const all = [...document.querySelectorAll('button, summary, a, input')].filter((it) => it.checkVisibility());
+                const all = [...document.querySelectorAll('button, summary, a:not(svg a), input')].filter((it) => it.checkVisibility());
                 const control = all.find((it) => (it.ariaLabel ?? it.innerText).trim().startsWith({}));
                 control.scrollIntoView({{block: 'center'}});
                 const box = control.getBoundingClientRect(), [x, y] = [box.x + box.width / 2, box.y + box.height / 2];
