@@ -48,6 +48,7 @@ pub(crate) fn router() -> Router<Arc<Api>> {
     };
     Router::new()
         .route("/app/app.js", file(JAVASCRIPT, "max-age=31536000, immutable", SCRIPT.as_bytes()))
+        .route("/app/editor.js", file(JAVASCRIPT, "no-cache", include_bytes!("assets/editor.js")))
         .route("/app/worker.js", file(JAVASCRIPT, "no-cache", include_bytes!("assets/worker.js")))
         .route(
             "/app/manifest.json",

@@ -31,15 +31,14 @@ pub(crate) const INCIDENTS: Section =
 pub(crate) const ON_CALL: Section = section("on_call", "On call", '2', "M4 6h16v14H4zM4 11h16M8 3v5M16 3v5");
 pub(crate) const PAGE: Section =
     section("page", "Page someone", 'p', "M4 17h16l-2-3v-4a6 6 0 0 0-12 0v4zM10 20h4");
-pub(crate) const SERVICES: Section =
-    section("services", "Services", '3', "M4 5h16v6H4zM4 14h16v6H4zM7 8h1M7 17h1");
+pub(crate) const SETUP: Section = section("services", "Setup", '3', "M4 5h16v6H4zM4 14h16v6H4zM7 8h1M7 17h1");
 pub(crate) const REPORTS: Section = section("reports", "Reports", '4', "M5 20v-8M12 20V5M19 20V9");
 pub(crate) const ME: Section = section("me", "Me", '5', "M4 21a8 7 0 0 1 16 0M12 3a4 4 0 1 0 .1 0");
 
 /// The navigation bars, as (CSS class, label, sections). On a phone, the first bar is at the bottom of the screen,
 /// within thumb reach.
 pub(crate) const NAVIGATION: [(&str, &str, &[Section]); 2] =
-    [("near", "Main", &[NOW, INCIDENTS, ON_CALL, PAGE]), ("far", "More", &[SERVICES, REPORTS, ME])];
+    [("near", "Main", &[NOW, INCIDENTS, ON_CALL, PAGE]), ("far", "More", &[SETUP, REPORTS, ME])];
 
 pub(crate) struct Frame {
     /// The prefix for all paths, since a reverse proxy may serve `pd` under a subpath.

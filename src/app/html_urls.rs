@@ -47,6 +47,7 @@ fn app_page_for(path: &str) -> Option<String> {
         | Kind::Policy
         | Kind::Schedule
         | Kind::Team
+        | Kind::TeamChannel
         | Kind::User
         | Kind::Window
         | Kind::Heartbeat => {

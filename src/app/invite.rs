@@ -2,10 +2,12 @@
 
 use askama::Template;
 use axum::Form;
+use axum::extract::Path;
 use pd_api::rest::error::ApiResult;
 use pd_api::routes::Routes;
 use pd_base::address;
 use pd_domain::access::Access::{Administer, Configure};
+use pd_domain::user::User;
 use pd_domain::user::team::Team;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
@@ -14,8 +16,7 @@ use pd_wire::rest::user::{Role, UserUpdate};
 use serde::Deserialize;
 
 use super::context::AppContext;
-use super::frame::{self, Frame, ON_CALL};
-use super::on_call;
+use super::frame::{self, Frame, SETUP};
 use super::outcome::Outcome;
 use super::prose::Prose;
 use super::row::{Choices, by_name, choices};
@@ -24,7 +25,11 @@ use crate::sign_in::browser::render;
 const PATH: &str = "/app/invite";
 
 pub(crate) fn routes() -> Routes {
-    Routes::default().get(PATH, Configure, show).post(PATH, Configure, invite)
+    Routes::default().get(PATH, Configure, show).post(PATH, Configure, invite).post(
+        "/app/invite/{id}",
+        Administer,
+        invite_existing,
+    )
 }
 
 #[derive(Deserialize)]
@@ -68,7 +73,7 @@ fn page(cx: &AppContext) -> InvitePage {
             team,
         },
         problem: None,
-        frame: cx.frame(ON_CALL, ""),
+        frame: cx.frame(SETUP, ""),
         is_admin: cx.cx.access() >= Administer,
         teams: [choices("Teams", &cx.cx.state.teams, |team| by_name(team).filter(|_| is_managed(team)))],
         link: None,
@@ -112,11 +117,24 @@ async fn invite(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
             Err(error) => outcome.warn(&format!("They were not added to the team: {}.", error.text())),
         };
     }
-    let Some(url) = invitation.url else {
-        return Ok(cx.done(on_call::PATH, outcome.and(&format!("Sending an invitation to {email}."))));
+    report(&cx, outcome, name, &email, invitation.url)
+}
+
+/// Invites a user who was imported, or whose invitation has expired.
+async fn invite_existing(cx: AppContext, Path(id): Path<String>) -> ApiResult {
+    let user = cx.cx.object::<User>(&id)?;
+    let One(invitation) = cx.call(endpoints::INVITE_USER.call_at(&id)).await?;
+    let email = cx.cx.open_or_empty(&user, &user.email);
+    report(&cx, Outcome::new("Invitation created."), user.name.to_string(), &email, invitation.url)
+}
+
+/// `url` is the invitation link, if it could not be emailed.
+fn report(cx: &AppContext, outcome: Outcome, name: String, email: &str, url: Option<String>) -> ApiResult {
+    let Some(url) = url else {
+        return Ok(cx.done("/app/users", outcome.and(&format!("Sending an invitation to {email}."))));
     };
     // The link is a credential, so render it directly instead of putting it in the outcome cookie.
-    let mut page = InvitePage { link: Some((name, url)), ..page(&cx) };
+    let mut page = InvitePage { link: Some((name, url)), ..page(cx) };
     page.frame.outcome = Some(outcome);
     frame::show(&page)
 }

@@ -9,6 +9,7 @@ mod assets;
 mod board;
 mod calendar;
 mod context;
+mod editor;
 mod frame;
 mod html_urls;
 mod incident;
@@ -23,16 +24,16 @@ mod manual_page;
 mod me;
 mod middleware;
 mod now;
-mod objects;
 mod on_call;
 mod outcome;
 mod overrides;
 mod picker;
+mod plan_view;
 mod postmortem;
 mod prose;
 mod reports;
 mod row;
-mod services;
+mod setup;
 mod sign_in;
 mod team_switcher;
 
@@ -84,12 +85,12 @@ fn pages() -> Routes {
         overrides::routes(),
         invite::routes(),
         manual_page::routes(),
-        services::routes(),
-        objects::routes(),
         reports::routes(),
         major_incident::routes(),
         team_switcher::routes(),
         calendar::routes(),
+        editor::routes(),
+        setup::routes(),
         me::routes(),
         sign_in::terminal::routes(),
     ];

@@ -21,7 +21,7 @@ use pd_api::rest::error::Error;
 use pd_api::rest::redaction;
 use pd_base::clock::within;
 use pd_domain::access::token::Token;
-use pd_wire::endpoint::COMPUTE_BUDGET;
+use pd_wire::endpoint::{COMPUTE_BUDGET, Route};
 use tokio::sync::Semaphore;
 
 use crate::outcome;
@@ -53,9 +53,14 @@ impl Default for RefreshLimiter {
 pub(crate) async fn deliver(browser: Browser, request: Request, next: Next) -> Response {
     let api = Arc::clone(&browser.api);
     if request.method() == Method::POST {
-        // Form posts run inline, so that an acknowledgment never queues behind a report. Their responses are not
-        // compressed, because the compressed size could leak a newly created token.
-        return finish(&browser, request, next).await;
+        // Form posts run inline unless they are slow, so that an acknowledgment never queues behind a report. Their
+        // responses are not compressed, because the compressed size could leak a newly created token.
+        let budget = request.extensions().get::<Route>().and_then(|route| route.budget);
+        let work = async move { finish(&browser, request, next).await };
+        return match budget {
+            Some(budget) => api.computing.run(budget, Box::pin(work)).await,
+            None => work.await,
+        };
     }
     let version = || HeaderValue::from(api.deps.state_reader.current().next_slot);
     let permit = match request.headers().get(SHOWN_HEADER) {

@@ -25,7 +25,7 @@ pub(crate) struct Picker {
     /// The ID of the `<datalist>`.
     pub(crate) id: &'static str,
     noun: &'static str,
-    kinds: &'static [Kind],
+    pub(crate) kinds: &'static [Kind],
 }
 
 const fn picker(id: &'static str, noun: &'static str, kinds: &'static [Kind]) -> Picker {
@@ -35,6 +35,11 @@ const fn picker(id: &'static str, noun: &'static str, kinds: &'static [Kind]) ->
 pub(crate) const PEOPLE: Picker = picker("people", "person", &[Kind::User]);
 pub(crate) const TEAMS: Picker = picker("teams", "team", &[Kind::Team]);
 pub(crate) const POLICIES: Picker = picker("policies", "escalation policy", &[Kind::Policy]);
+pub(crate) const SCHEDULES: Picker = picker("schedules", "schedule", &[Kind::Schedule]);
+pub(crate) const SERVICES: Picker = picker("services", "service", &[Kind::Service]);
+pub(crate) const CHANNELS: Picker = picker("channels", "team channel", &[Kind::TeamChannel]);
+pub(crate) const TARGETS: Picker =
+    picker("targets", "schedule, team or person", &[Kind::Schedule, Kind::Team, Kind::User]);
 pub(crate) const PAGEABLE: Picker =
     picker("pageable", "team, service or person", &[Kind::Team, Kind::Service, Kind::User]);
 

@@ -68,8 +68,8 @@ fn first_day(has_scripts: bool) {
     office.wait_for_email("carol", "Customers cannot pay");
     browser.open(&office.url("/app/reports"));
     browser.see("Interruptions");
-    browser.press("Services");
-    browser.see("pd service edit shop");
+    browser.press("Setup");
+    browser.see("New service");
     browser.open(&office.run("pd feed create --board store --jq .url"));
     browser.see("disk full");
     assert!(browser.errors().is_empty(), "{:#?}", browser.errors());

@@ -172,7 +172,7 @@ pub fn link(text: &str, part: &str) -> String {
 }
 
 /// The paths of the app screens that do not refer to a specific incident.
-pub const SCREENS: [&str; 12] = [
+pub const SCREENS: [&str; 14] = [
     "/app/",
     "/app/incidents",
     "/app/on_call",
@@ -180,6 +180,8 @@ pub const SCREENS: [&str; 12] = [
     "/app/services",
     "/app/policies",
     "/app/check",
+    "/app/teams",
+    "/app/users",
     "/app/reports",
     "/app/reports?of=services",
     "/app/reports?of=noise",

@@ -169,6 +169,8 @@ async function pushState(known) {
 function takeKey(event) {
   const { target, key } = event;
   if (!(target instanceof HTMLElement) || event.metaKey || event.altKey) return;
+  // A shortcut would leave the form, and lose what was typed.
+  if (all('#editor').length) return;
   const isTyping = target.matches('textarea, select, input:not([type=checkbox])');
   if (key === 'Escape' && (isTyping || all('details[open]').length)) {
     target.blur();
@@ -250,7 +252,7 @@ if (body.classList.contains('app')) {
     const form = event.target;
     if (!(form instanceof HTMLFormElement) || form.method !== 'post') return;
     event.preventDefault();
-    if (Date.now() - movedAt < SETTLE_MS && !form.closest('#said')) warn('The page changed just as you tapped, so nothing was done. Check it and tap again.');
+    if (Date.now() - movedAt < SETTLE_MS && !form.closest('#said') && !event.submitter?.matches('#editor :not([value^=save])')) warn('The page changed just as you tapped, so nothing was done. Check it and tap again.');
     else send(form, event.submitter);
   });
   navigator.serviceWorker?.register(`${root}/app/worker.js`);

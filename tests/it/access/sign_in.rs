@@ -195,7 +195,11 @@ fn every_web_page_enforces_its_access_level() {
     let cookie = format!("cookie: pd={}\r\n", signed_in(&office, "bob").cookies["pd"]);
     for route in pd_app::page_table() {
         let send = |cookie: &str| {
-            let path = route.path.replace("{id}", "PNOBODY").replace("{number}", "1");
+            let path = route
+                .path
+                .replace("{id}", "PNOBODY")
+                .replace("{number}", "1")
+                .replace("{collection}", "services");
             let headers = format!("sec-fetch-site: same-origin\r\n{cookie}");
             Connection::open(&office.rig.context().address)
                 .unwrap()
@@ -203,6 +207,17 @@ fn every_web_page_enforces_its_access_level() {
                 .unwrap()
         };
         assert!(send("").header("location").contains("/login?"), "{}", route.path);
+        if route.method == "POST" {
+            let mut connection = Connection::open(&office.rig.context().address).unwrap();
+            let path = route.path.replace(['{', '}'], "");
+            let forged = connection
+                .request_with("POST", &path, &format!("sec-fetch-site: cross-site\r\n{cookie}"), None)
+                .unwrap();
+            assert!(
+                String::from_utf8_lossy(&forged.body).contains("did not come from this server"),
+                "{path}"
+            );
+        }
         let response = send(&cookie);
         // On `/app/incidents`, the required permission depends on the action.
         let is_denied = route.access >= pd_domain::access::Access::Respond && route.path != "/app/incidents";

@@ -1,0 +1,15 @@
+//! The Setup section: lists of configuration objects, a page for each object, and the coverage check. `editor` has the
+//! forms that change them.
+
+mod alert_sources;
+mod facts;
+mod findings;
+mod lists;
+mod objects;
+mod page;
+
+use pd_api::routes::Routes;
+
+pub(crate) fn routes() -> Routes {
+    lists::routes().merge(objects::routes()).merge(alert_sources::routes())
+}
