@@ -12,6 +12,7 @@ mod context;
 mod editor;
 mod frame;
 mod html_urls;
+mod import;
 mod incident;
 mod incident_actions;
 mod incident_changes;
@@ -91,6 +92,7 @@ fn pages() -> Routes {
         calendar::routes(),
         editor::routes(),
         setup::routes(),
+        import::routes(),
         me::routes(),
         sign_in::terminal::routes(),
     ];

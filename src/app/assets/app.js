@@ -111,7 +111,8 @@ async function refresh(mayMove) {
 async function send(form, button) {
   // The rows' own checkboxes say what is selected, and skip rows that have gone.
   setChecked(all('#select-all'), false);
-  const fields = new URLSearchParams([...new FormData(form, button)].map(([name, value]) => [name, String(value)]));
+  const data = new FormData(form, button);
+  const fields = data.has('file') ? data : new URLSearchParams([...data].map(([name, value]) => [name, String(value)]));
   const failure = fields.get('act') === 'acknowledge' ? 'NOT acknowledged' : 'NOT completed';
   generation += 1;
   button?.setAttribute('disabled', '');

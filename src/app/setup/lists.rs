@@ -107,6 +107,12 @@ fn buttons(cx: &AppContext, kind: Kind) -> Vec<Link> {
         Kind::EventRule => Link::to_form(cx, "New global rule", &Subject::Rule(None, None), &[]),
         _ => Link::to_form(cx, &format!("New {}", kind.names().label), &Subject::Object(kind, None), &[]),
     });
+    if kind == Kind::User && cx.cx.principal().is_admin() {
+        buttons.push(Link::new("Import people", "/app/import/people"));
+    }
+    if kind == Kind::Schedule && !buttons.is_empty() {
+        buttons.push(Link::new("Import a rota", "/app/import/rota"));
+    }
     buttons
 }
 
