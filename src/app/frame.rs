@@ -3,6 +3,7 @@
 use askama::Template;
 use http::StatusCode;
 use pd_api::rest::error::ApiResult;
+use pd_domain::access::Access::Configure;
 use pd_domain::id::IncidentNumber;
 use pd_domain::incident::action::UNDO_WITHIN;
 
@@ -54,6 +55,8 @@ pub(crate) struct Frame {
     pub(crate) offers_undo: bool,
     pub(crate) may_respond: bool,
     pub(crate) can_page: bool,
+    /// Whether the server has no on-call setup yet, and the user could create one.
+    pub(crate) offers_guide: bool,
     pub(crate) outage: Option<String>,
     /// The newest incident that has reached nobody, and the number of other such incidents.
     pub(crate) unreached: Option<(IncidentNumber, usize)>,
@@ -80,6 +83,9 @@ impl AppContext {
             outcome,
             may_respond: self.may_respond(),
             can_page: self.cx.deps().process.borrow().health.ready,
+            offers_guide: self.cx.access() >= Configure
+                && self.cx.state.schedules.is_empty()
+                && self.cx.state.policies.len() <= 1,
             outage: self.outage(),
             unreached: unreached.get_max().map(|newest| (*newest, unreached.len() - 1)),
         }

@@ -113,6 +113,9 @@ fn buttons(cx: &AppContext, kind: Kind) -> Vec<Link> {
     if kind == Kind::Schedule && !buttons.is_empty() {
         buttons.push(Link::new("Import a rota", "/app/import/rota"));
     }
+    if cx.cx.principal().highest_access(&cx.cx.state) >= Configure {
+        buttons.push(Link::new("Setup guide", "/app/start"));
+    }
     buttons
 }
 

@@ -4,6 +4,7 @@
 mod alert_sources;
 mod facts;
 mod findings;
+mod guide;
 mod lists;
 mod objects;
 mod page;
@@ -11,5 +12,5 @@ mod page;
 use pd_api::routes::Routes;
 
 pub(crate) fn routes() -> Routes {
-    lists::routes().merge(objects::routes()).merge(alert_sources::routes())
+    lists::routes().merge(objects::routes()).merge(alert_sources::routes()).merge(guide::routes())
 }
