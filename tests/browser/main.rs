@@ -66,7 +66,7 @@ fn first_day(has_scripts: bool) {
     browser.fill("title", "Customers cannot pay");
     submit(browser, "Send page", "Paging carol (email");
     office.wait_for_email("carol", "Customers cannot pay");
-    browser.open(&office.url("/app/reports"));
+    browser.open(&office.url("/app/reports?of=people"));
     browser.see("Interruptions");
     browser.press("Setup");
     browser.see("New service");

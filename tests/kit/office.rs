@@ -172,7 +172,7 @@ pub fn link(text: &str, part: &str) -> String {
 }
 
 /// The paths of the app screens that do not refer to a specific incident.
-pub const SCREENS: [&str; 14] = [
+pub const SCREENS: [&str; 16] = [
     "/app/",
     "/app/incidents",
     "/app/on_call",
@@ -183,6 +183,8 @@ pub const SCREENS: [&str; 14] = [
     "/app/teams",
     "/app/users",
     "/app/reports",
+    "/app/reports?of=people",
+    "/app/reports?of=incidents",
     "/app/reports?of=services",
     "/app/reports?of=noise",
     "/app/reports?of=promise",
