@@ -1,8 +1,9 @@
 //! The server-rendered web app, wallboard and sign-in pages. [`router`] serves them together with the REST API.
 //!
-//! The app contains no business logic. Screens read the state, and every form submission becomes a REST API request
-//! with the session's permissions. Each handler receives an `AppContext`, `middleware` sends the rendered page, and
-//! `outcome` reports the result of a form submission. The other modules are the screens.
+//! The app contains no business logic. Screens read the state. A form submission becomes a REST API request with the
+//! session's permissions, or in `editor`, a plan like that of `pd apply`. Each handler receives an `AppContext`,
+//! `middleware` sends the rendered page, and `outcome` reports the result of a form submission. The other modules are
+//! the screens and their parts.
 
 mod agenda;
 mod assets;

@@ -361,6 +361,8 @@ const ROWS: &[(&str, &[Row])] = &[
                 "503; the page is marked as stale",
             ),
             ("options per form list", "app/row", "CHOICES_MAX", "use the CLI for the rest"),
+            ("suggestions per picker and kind", "app/picker", "SUGGESTIONS_MAX", "type the full name"),
+            ("inputs per setup form", "app/editor/input", "INPUTS_MAX", "413; use `pd apply`"),
             (
                 "resolved incidents per search",
                 "app/incidents",
