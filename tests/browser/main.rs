@@ -5,6 +5,7 @@ mod audit;
 mod major_incident;
 mod proxy;
 mod push;
+mod setup;
 
 use std::time::Duration;
 

@@ -2,4 +2,6 @@
 
 mod app;
 mod app_incidents;
+mod daily_work;
 mod html_urls;
+mod setup;

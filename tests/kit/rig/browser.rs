@@ -55,8 +55,8 @@ impl Browser {
 
     #[track_caller]
     pub fn follow(&mut self, page: &Page, label: &str) -> Page {
-        let link =
-            element(&page.html, "a", label).unwrap_or_else(|| panic!("no link {label}: {}", page.text()));
+        let html = page.html.replace("<bdi>", "");
+        let link = element(&html, "a", label).unwrap_or_else(|| panic!("no link {label}: {}", page.text()));
         self.load(page.url.join(&attribute(link, "href").unwrap()).unwrap(), None)
     }
 
@@ -66,12 +66,10 @@ impl Browser {
         let mut forms = page.html.split("<form").skip(1).map(|form| form.split("</form>").next().unwrap());
         let found = forms.find_map(|form| Some((form, element(form, "button", label)?)));
         let (form, button) = found.unwrap_or_else(|| panic!("no button {label}: {}", page.text()));
-        let mut fields: BTreeMap<_, _> = tags(form, "input")
-            .chain(tags(form, "select"))
-            .chain(tags(form, "textarea"))
-            .chain([button])
-            .filter_map(|tag| Some((attribute(tag, "name")?, attribute(tag, "value").unwrap_or_default())))
-            .collect();
+        let mut fields = initial_values(form);
+        fields.extend(
+            attribute(button, "name").map(|name| (name, attribute(button, "value").unwrap_or_default())),
+        );
         for (name, text) in typed {
             assert!(
                 fields.insert((*name).to_owned(), (*text).to_owned()).is_some(),
@@ -80,6 +78,9 @@ impl Browser {
         }
         let target = page.url.join(&attribute(form, "action").unwrap_or_default()).unwrap();
         let body = form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish();
+        if attribute(form, "method").is_none() {
+            return self.load(target.join(&format!("?{body}")).unwrap(), None);
+        }
         self.load(target, Some((page.url.origin().ascii_serialization(), body)))
     }
 
@@ -122,6 +123,29 @@ impl Browser {
         }
         panic!("too many redirects, at last to {url}");
     }
+}
+
+/// Returns the value of each field in a form. The checked boxes that share a name are joined with commas.
+fn initial_values(form: &str) -> BTreeMap<String, String> {
+    let mut values: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    let has = |tag: &str, flag: &str| tag.split('>').next().unwrap().split(' ').any(|word| word == flag);
+    for input in tags(form, "input") {
+        let is_unchecked = matches!(attribute(input, "type").as_deref(), Some("checkbox" | "radio"))
+            && !has(input, "checked");
+        let value = attribute(input, "value").filter(|_| !is_unchecked);
+        values.entry(attribute(input, "name").unwrap()).or_default().extend(value);
+    }
+    for area in tags(form, "textarea") {
+        values.insert(attribute(area, "name").unwrap(), vec![unescape(area.split_once('>').unwrap().1)]);
+    }
+    for select in form.split("<select").skip(1).map(|rest| rest.split("</select>").next().unwrap()) {
+        let option = tags(select, "option").min_by_key(|option| !has(option, "selected"));
+        values.insert(
+            attribute(select, "name").unwrap(),
+            Vec::from_iter(option.and_then(|option| attribute(option, "value"))),
+        );
+    }
+    values.into_iter().map(|(name, all)| (name, all.join(","))).collect()
 }
 
 /// Finds every tag with this name, and returns the text that follows the name in each.

@@ -2,6 +2,7 @@
 
 mod bounds;
 mod clock;
+mod concurrent_edits;
 mod configuration;
 mod indices;
 mod last_resort_and_keys;

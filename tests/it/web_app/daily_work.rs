@@ -1,0 +1,103 @@
+//! The calendar, major incidents, the team switcher, and links that lead through sign-in.
+
+use pd_kit::office::{assert_contains_all, link, office, office_at, signed_in, status};
+use pd_kit::rig::browser::Browser;
+
+#[test]
+fn calendar_shift_is_overridden_restored_and_swapped() {
+    let office = office_at(Some("2041-01-08T12:00:00Z"));
+    let bob = &mut signed_in(&office, "bob");
+    let on_call_at = |time: &str| {
+        office.run(&format!("pd oncall --schedule primary --at {time} --jq '.[0].user.summary'"))
+    };
+    let id = office.run("pd schedule show primary --jq .id");
+    let calendar = bob.open(&office.url(&format!("/app/schedules/{}?view=month&zone=Asia/Tokyo", id.trim())));
+    let shift = bob.follow(calendar.shows(200, &["January 2041", "Final schedule"]), "carol");
+    let preview = bob.press(
+        &shift,
+        "Preview override",
+        &[("user", "dan"), ("from", "2041-01-17T09:00"), ("until", "2041-01-17T10:00")],
+    );
+    let overridden = bob.press(&preview, "Confirm override", &[]);
+    assert_contains_all(&on_call_at("2041-01-17T00:30Z"), &["dan"]);
+    let added = bob.follow(overridden.shows(200, &["09:00–10:00 · override"]), "dan");
+    bob.press(&added, "Remove override", &[]).shows(200, &["Override removed. On call instead: carol."]);
+
+    let swap = bob.press(&shift, "Preview swap", &[]);
+    bob.press(&swap, "Confirm swap", &[]).shows(200, &["Swapped the shifts of carol and bob."]);
+    bob.press(&swap, "Confirm swap", &[]).shows(409, &[]);
+    assert_contains_all(&on_call_at("2041-01-17T00:30Z"), &["bob"]);
+    assert_contains_all(&on_call_at("2041-01-10T00:30Z"), &["carol"]);
+}
+
+#[test]
+fn one_form_declares_a_major_incident_and_a_range_merges_into_it() {
+    let office = office();
+    for title in ["first", "second", "third", "fourth"] {
+        office.trigger("shop", title);
+    }
+    let bob = &mut signed_in(&office, "bob");
+    let incident = bob.open(&office.url("/app/incidents/1"));
+    let form = bob.follow(&incident, "Declare major incident");
+    let typo = bob.press(
+        &form,
+        "Declare",
+        &[
+            ("title", "shop down"),
+            ("bridge", "meet.example/1"),
+            ("person0", "carl"),
+            ("message", "we are on it"),
+        ],
+    );
+    assert_eq!(office.run("pd show 1 --jq .title").trim(), "first");
+    let declared = bob.press(typo.shows(400, &["did you mean carol?"]), "Declare", &[("person0", "carol")]);
+    declared.shows(
+        200,
+        &["#1 is now a P1 incident, led by bob. Paging carol", "https://meet.example/1", "we are on it"],
+    );
+    office.wait_for_email("carol", "shop down");
+    office.run("pd resolve 3");
+    bob.press(&declared, "Merge into", &[("text", "2-40")]).shows(400, &["no incident #40"]);
+    bob.press(&declared, "Merge into", &[("text", "1 - 4")]).shows(200, &["Merged #2, #4 into P1 #1"]);
+    assert_eq!(status(&office, 4), "resolved");
+}
+
+#[test]
+fn team_switcher_limits_lists_but_not_the_users_own_pages() {
+    let office = office();
+    office.run("pd team create search dan");
+    office.trigger("shop", "disk full");
+    let bob = &mut signed_in(&office, "bob");
+    let all = bob.open(&office.url("/app/incidents"));
+    let limited = bob.press(&all, "search", &[]);
+    limited.shows(200, &["Open 0", "No incidents in search"]);
+    bob.open(&office.url("/app/services")).shows(200, &["No services"]);
+    bob.open(&office.url("/app/")).shows(200, &["disk full"]);
+    bob.press(&limited, "All teams", &[]).shows(200, &["disk full"]);
+}
+
+#[test]
+fn emailed_sign_in_link_arrives_at_the_requested_page() {
+    let office = office();
+    let mut browser = Browser::default();
+    let destination = office.url("/app/incidents?q=db.example,disk");
+    let sign_in = browser.open(&destination);
+    browser.press(&sign_in, "Send code by email", &[("email", "bob@example.org")]);
+    let confirmation = browser.open(&link(&office.wait_for_email("bob", "Sign in"), "/login/link/"));
+    assert_eq!(browser.press(&confirmation, "Sign in", &[]).url.as_str(), destination);
+}
+
+#[test]
+fn rejected_address_comes_back_in_its_form() {
+    let office = office();
+    let bob = &mut signed_in(&office, "bob");
+    for (path, button, field) in [
+        ("/app/me", "Add method", "address"),
+        ("/app/me", "Update address", "address"),
+        ("/app/invite", "Send invitation", "email"),
+    ] {
+        let form = bob.open(&office.url(path));
+        let rejected = bob.press(&form, button, &[(field, "erin at example")]);
+        assert_contains_all(&rejected.shows(400, &[button]).html, &["value=\"erin at example\""]);
+    }
+}
