@@ -70,6 +70,7 @@ impl AppContext {
         let is_undoable =
             last.is_some_and(|action| action.what.is_undoable() && self.now.since(action.at) < UNDO_WITHIN);
         let unreached = &self.cx.state.reached_nobody;
+        let (can_page, outage) = self.server_health();
         Frame {
             root: self.browser.root(),
             section,
@@ -82,18 +83,20 @@ impl AppContext {
                 && outcome.as_ref().is_some_and(|outcome| outcome.can_undo),
             outcome,
             may_respond: self.may_respond(),
-            can_page: self.cx.deps().process.borrow().health.ready,
+            can_page,
             offers_guide: self.cx.access() >= Configure
                 && self.cx.state.schedules.is_empty()
                 && self.cx.state.policies.len() <= 1,
-            outage: self.outage(),
+            outage,
             unreached: unreached.get_max().map(|newest| (*newest, unreached.len() - 1)),
         }
     }
 
-    fn outage(&self) -> Option<String> {
+    /// Returns whether this server can page, and its outage banner. Both come from one borrow, because a second borrow
+    /// during the first deadlocks if a writer arrives in between.
+    fn server_health(&self) -> (bool, Option<String>) {
         let process = self.cx.deps().process.borrow();
-        process.buffer.as_ref()?.banner(&process.node)
+        (process.health.ready, process.buffer.as_ref().and_then(|buffer| buffer.banner(&process.node)))
     }
 }
 
