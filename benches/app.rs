@@ -1,5 +1,5 @@
-//! Measures the web app under load, using the real binary: the latency of each screen with 10,000 open incidents,
-//! and how 200 open apps affect paging and acknowledgment latency during an alert storm.
+//! Measures the web app under load, using the real binary: the latency of each screen with 10,000 open incidents
+//! or 1,000 services, and how 200 open apps affect paging and acknowledgment latency during an alert storm.
 //!
 //! `cargo bench --bench app` prints the times, and fails if a bound is exceeded.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "a benchmark")]
@@ -15,13 +15,19 @@ use pd_kit::mocks::http::Server;
 use pd_kit::rig::Rig;
 use pd_kit::rig::browser::Browser;
 use pd_kit::rig::http::{Connection, Response};
-use serde_json::json;
+use serde_json::{Value, json};
 
 const INCIDENTS: u64 = 10_000;
 const SCREEN_MAX: Duration = Duration::from_millis(50);
 const SCREENS: &str = "/app/ /app/incidents /app/incidents?q=disk+77 /app/incidents?of=me /app/incidents?priority=P1 \
     /app/incidents/5000 /app/on_call /app/page /app/services \
-    /app/policies /app/check /app/reports /app/reports?of=services /app/reports?of=noise /app/reports?of=promise /app/me";
+    /app/policies /app/check /app/reports /app/reports?of=people /app/reports?of=services /app/reports?of=noise /app/reports?of=promise /app/me";
+const SERVICES: usize = 1_000;
+const TEAMS: usize = 200;
+const SETUP_SCREENS: &str = "/app/services /app/policies /app/schedules /app/teams /app/users /app/check /app/start \
+    /app/on_call /app/page /app/incidents /app/incidents/declare /app/reports /app/reports?of=people /app/services/SERVICE \
+    /app/schedules/SCHEDULE?view=month /app/on_call/shift?schedule=SCHEDULE /app/edit/schedules?id=SCHEDULE \
+    /app/edit/services?id=SERVICE /app/edit/escalation_policies /app/edit/maintenance_windows /app/delete/services?id=SERVICE";
 const APPS: u32 = 200;
 /// The refresh interval that the app's script uses.
 const REFRESH: Duration = Duration::from_secs(2);
@@ -39,6 +45,13 @@ struct Bench {
 }
 
 impl Bench {
+    fn signed_in(rig: &Rig, user: &str) -> Self {
+        let mut browser = Browser::default();
+        let link = browser.open(rig.ok(&["user", "login", user, "--jq", ".url"]).trim());
+        browser.press(&link, "Sign in", &[]);
+        Self { address: rig.context().address.clone(), cookie: browser.cookies["pd"].clone() }
+    }
+
     fn get(&self, connection: &mut Connection, path: &str, shown: Option<&str>) -> Response {
         let shown = shown.map(|version| format!("pd-shown: {version}\r\n")).unwrap_or_default();
         let headers = format!("cookie: pd={}\r\naccept-encoding: gzip\r\n{shown}", self.cookie);
@@ -86,6 +99,7 @@ fn timed(work: impl FnOnce()) -> Duration {
 }
 
 fn main() -> ExitCode {
+    let setup_passed = time_large_account();
     let rig = Rig::start_with("[deliver.webhook]\nallow = '127.0.0.1'");
     let pager = Server::start();
     let others = Server::start();
@@ -98,26 +112,52 @@ fn main() -> ExitCode {
         "services": [{"name": "shop", "escalation_policy": "ops", "integrations": [{"name": "events", "key": STORM_KEY}]}],
     }));
     server::page_by_webhook(&rig, &pager.url());
-    let mut bob = Browser::default();
-    let link = bob.open(rig.ok(&["user", "login", "bob", "--jq", ".url"]).trim());
-    bob.press(&link, "Sign in", &[]);
-    let bench = Bench { address: rig.context().address.clone(), cookie: bob.cookies["pd"].clone() };
+    let bench = Bench::signed_in(&rig, "bob");
     bench.storm(0, End::Accepted(INCIDENTS), 16, Duration::ZERO);
     server::wait_opened(&rig, INCIDENTS, TIMEOUT).and(server::wait_done(&rig, TIMEOUT)).unwrap();
-    let screens_passed = time_screens(&bench);
-    if time_storm(&bench, &rig, &pager) && screens_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    println!("{INCIDENTS} open incidents, which all wait for the reader");
+    let screens_passed = time_screens(&bench, SCREENS);
+    let storm_passed = time_storm(&bench, &rig, &pager);
+    if setup_passed && screens_passed && storm_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn time_screens(bench: &Bench) -> bool {
-    println!(
-        "{INCIDENTS} open incidents, which all wait for the reader; medians of 15, at most {SCREEN_MAX:?}"
-    );
+fn time_large_account() -> bool {
+    let rig = Rig::start_with("[deliver.webhook]\nallow = '127.0.0.1'");
+    let pager = Server::start();
+    let emails = Vec::from_iter((0..5 * TEAMS).map(|number| format!("user{number}@example.org")));
+    let user = |email: &String| json!({"email": email, "name": email.replace('@', " "), "contact_methods": [{"type": "webhook", "address": pager.url()}]});
+    let per_team = |object: fn(String, &[String]) -> Value| {
+        Value::from_iter(
+            emails.chunks(5).enumerate().map(|(number, members)| object(format!("team{number}"), members)),
+        )
+    };
+    let service = |number| json!({"name": format!("service{number}"), "escalation_policy": format!("team{}", number % TEAMS), "integrations": [{"name": "events"}]});
+    rig.apply(&json!({
+        "users": Value::from_iter(emails.iter().map(user)),
+        "teams": per_team(|name, members| json!({"name": name, "members": Value::from_iter(members.iter().map(|user| json!({"user": user})))})),
+        "schedules": per_team(|name, members| json!({
+            "name": name, "teams": [name], "time_zone": "Europe/Berlin",
+            "layers": [{"name": "daily", "users": members, "turn": "1d", "rotation_start": "2026-01-05T09:00"}],
+        })),
+        "escalation_policies": per_team(|name, _| json!({"name": name, "teams": [name], "levels": [{"delay": "10m", "targets": [{"schedule": name}]}]})),
+        "services": Value::from_iter((0..SERVICES).map(service)),
+    }));
+    let id = |kind, name| rig.ok(&[kind, "show", name, "--jq", ".id"]).trim().to_owned();
+    let screens = SETUP_SCREENS
+        .replace("SCHEDULE", &id("schedule", "team0"))
+        .replace("SERVICE", &id("service", "service0"));
+    println!("{SERVICES} services, and {TEAMS} teams with a schedule and a policy each");
+    time_screens(&Bench::signed_in(&rig, &emails[0]), &screens)
+}
+
+fn time_screens(bench: &Bench, screens: &str) -> bool {
+    println!("medians of 15, at most {SCREEN_MAX:?}");
     let mut connection = Connection::open(&bench.address).unwrap();
     let mut passed = true;
-    for path in SCREENS.split_whitespace() {
+    for path in screens.split_whitespace() {
         let times = (0..15).map(|_| timed(|| assert_eq!(bench.get(&mut connection, path, None).status, 200)));
         let median = Load::of(times.collect(), Duration::ZERO).latency(0.5);
-        println!("{path:<28} {median:>8.1?}");
+        println!("{path:<40} {median:>8.1?}");
         passed &= median <= SCREEN_MAX;
     }
     passed
