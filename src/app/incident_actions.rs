@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use pd_api::rest::error::{ApiResult, Error};
 use pd_api::rest::query::Query;
 use pd_api::routes::Routes;
-use pd_base::text::count_of;
+use pd_base::text::{count_of, some_of};
 use pd_domain::access::Access::Respond;
 use pd_domain::id::IncidentNumber;
 use pd_domain::on_call::policy::EscalationPolicy;
@@ -24,6 +24,7 @@ use super::picker::{PEOPLE, POLICIES};
 /// Maximum number of incidents that can be selected at once. This matches the limit for a single API request.
 pub(crate) const SELECTED_MAX: usize = pd_api::incidents::MANY_MAX;
 const BULK_TEXT_BYTES_MAX: usize = 4 << 10;
+const NAMED_MAX: usize = 10;
 
 pub(crate) fn routes() -> Routes {
     let form = undocumented("POST", "/app/incidents", Respond).limit(BodyLimit::Document).or_self(SelfService::CheckedByHandler("the caller's own subscriptions, and incidents where the caller is an assignee or requested responder"));
@@ -154,9 +155,9 @@ fn parse_numbers<'a>(lists: impl IntoIterator<Item = &'a str>, hint: &str) -> Re
 
 /// Parses the incidents to merge into `target`, such as `12, 20-31`. A range skips the target and resolved incidents,
 /// because some alerts of a storm will already have recovered.
-pub(crate) fn parse_merged(state: &State, text: &str, target: u64) -> Result<Vec<u64>, Error> {
+pub(crate) fn parse_merged(state: &State, form: &Form, target: u64) -> Result<Vec<u64>, Error> {
     const HINT: &str = "enter incident numbers or ranges, such as 12, 20-31";
-    let text = Vec::from_iter(text.split(['-', '–']).map(str::trim)).join("-");
+    let text = Vec::from_iter(form.text.split(['-', '–']).map(str::trim)).join("-");
     let mut numbers = BTreeSet::new();
     for word in text.split([',', ' ']).filter(|word| !word.is_empty()) {
         let Some((first, last)) = word.split_once('-') else {
@@ -174,12 +175,31 @@ pub(crate) fn parse_merged(state: &State, text: &str, target: u64) -> Result<Vec
         }
         let in_range = state.incidents.range(IncidentNumber::new(first)..=IncidentNumber::new(last));
         let open = in_range.filter(|(_, incident)| incident.is_open()).map(|(number, _)| number.get());
-        numbers.extend(open.filter(|number| *number != target));
+        let open = Vec::from_iter(open.filter(|number| *number != target));
+        if form.value != "all_teams" {
+            reject_other_teams(state, &open, target)?;
+        }
+        numbers.extend(open);
     }
     if numbers.is_empty() {
         return Err(Error::invalid(format!("that includes no other open incident; {HINT}")));
     }
     Ok(numbers.into_iter().collect())
+}
+
+/// Teams share one sequence of numbers, so a range can include incidents that the user has never seen.
+fn reject_other_teams(state: &State, numbers: &[u64], target: u64) -> Result<(), Error> {
+    let teams = |number| {
+        state.incidents.get(&IncidentNumber::new(number)).map(|incident| state.policy_teams(incident.policy))
+    };
+    let others = numbers.iter().filter(|number| teams(**number) != teams(target));
+    let others = some_of(others.map(|number| format!("#{number}")), NAMED_MAX);
+    if others.is_empty() {
+        return Ok(());
+    }
+    Err(Error::invalid(format!(
+        "this range would stop the pages of other teams ({others}); narrow it, or select “Include other teams”"
+    )))
 }
 
 async fn undo(cx: AppContext, body: String) -> ApiResult {

@@ -50,7 +50,7 @@ pub(crate) async fn perform(cx: &mut AppContext, form: &Form) -> Result<Outcome,
         Act::Bridge => change.set_bridge().await,
         Act::Merge => change.merge(&form.numbers[1..]).await,
         Act::MergeHere => {
-            let sources = parse_merged(&change.before, &form.text, change.number)?;
+            let sources = parse_merged(&change.before, form, change.number)?;
             change.merge(&sources).await
         }
         Act::Note => change.add_note().await,

@@ -60,6 +60,9 @@ fn one_form_declares_a_major_incident_and_a_range_merges_into_it() {
     bob.press(&declared, "Merge into", &[("text", "2-40")]).shows(400, &["no incident #40"]);
     bob.press(&declared, "Merge into", &[("text", "1 - 4")]).shows(200, &["Merged #2, #4 into P1 #1"]);
     assert_eq!(status(&office, 4), "resolved");
+    office.trigger("default", "of another team");
+    bob.press(&declared, "Merge into", &[("text", "1-5")]).shows(400, &["other teams (#5)"]);
+    bob.press(&declared, "Merge into", &[("text", "1-5"), ("value", "all_teams")]).shows(200, &["Merged #5"]);
 }
 
 #[test]
