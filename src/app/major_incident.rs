@@ -50,6 +50,9 @@ struct Fields {
     policies: [String; RESPONDER_FIELDS],
     message: String,
     form_id: String,
+    /// The title and the ID of the lead when the form was opened. Others may have changed them since.
+    seen_title: String,
+    seen_lead: String,
 }
 
 impl Fields {
@@ -68,6 +71,8 @@ impl Fields {
             policies: several("policy"),
             message: one("message"),
             form_id: one("form"),
+            seen_title: one("seen_title"),
+            seen_lead: one("seen_lead"),
         }
     }
 }
@@ -115,6 +120,8 @@ async fn show(cx: AppContext) -> ApiResult {
         let found = cx.cx.find(number).await?;
         form.number = found.incident().number.to_string();
         form.title = found.incident().title.to_string();
+        form.seen_title = form.title.clone();
+        form.seen_lead = found.incident().lead.map(|lead| lead.to_string()).unwrap_or_default();
         lead = found.incident().lead.unwrap_or(lead);
     }
     form.lead = PEOPLE.label(&cx, Kind::User, lead.into());
@@ -122,9 +129,19 @@ async fn show(cx: AppContext) -> ApiResult {
 }
 
 async fn declare(mut cx: AppContext, body: String) -> ApiResult {
-    let form = Fields::parse(&body);
-    if !form.number.is_empty() {
-        cx.cx.find(&form.number).await?;
+    let mut form = Fields::parse(&body);
+    if !form.number.is_empty()
+        && let Some(lead) = cx.cx.find(&form.number).await?.incident().lead
+        && lead.as_str() != form.seen_lead
+        && PEOPLE.resolve(&cx, &form.lead).is_ok_and(|(_, chosen)| chosen != lead.into())
+    {
+        form.seen_lead = lead.to_string();
+        form.lead = PEOPLE.label(&cx, Kind::User, lead.into());
+        let error = Error::conflict(format!(
+            "not declared yet: {} has become the lead; check the form and declare again",
+            form.lead
+        ));
+        return show_form(&cx, form, Some(error));
     }
     cx.form_id = Some(form.form_id.clone()).filter(|id| !id.is_empty());
     match perform(&mut cx, &form).await {
@@ -136,7 +153,8 @@ async fn declare(mut cx: AppContext, body: String) -> ApiResult {
 /// Checks every field before the first change. After that, a failed step does not stop the others, and is reported as
 /// a warning.
 async fn perform(cx: &mut AppContext, form: &Fields) -> Result<(u64, Outcome), Error> {
-    let before = Arc::clone(&cx.cx.state);
+    // All pages of a new incident count, even if this is a retry and the first attempt sent them.
+    let before = if form.number.is_empty() { Arc::default() } else { Arc::clone(&cx.cx.state) };
     let existing = match form.number.as_str() {
         "" => None,
         number => Some(cx.call(endpoints::GET_INCIDENT.call_at(number)).await?.0),
@@ -151,6 +169,15 @@ async fn perform(cx: &mut AppContext, form: &Fields) -> Result<(u64, Outcome), E
     let mut outcome = match cx.call(endpoints::UPDATE_INCIDENT.send_to(&id, One(update))).await {
         Ok(One(incident)) => Outcome::new(describe(&incident)),
         Err(error) if existing.is_some() => return Err(error),
+        // Anyone may page a protected team, but the other steps would be denied as well.
+        Err(error) if error.status() == StatusCode::FORBIDDEN => {
+            let paged = paged_since(cx, &before, IncidentNumber::new(number))?;
+            let warning = format!("No lead, bridge, responder or status update was added: {}.", error.text());
+            return Ok((
+                number,
+                Outcome::new(format!("Opened incident #{id}.")).paging(&paged).warn(&warning),
+            ));
+        }
         Err(error) => Outcome::new(format!("Opened incident #{id}."))
             .warn(&format!("The lead and bridge were not set: {}.", error.text())),
     };
@@ -190,8 +217,7 @@ fn requested_update(
     existing: Option<&Incident>,
 ) -> Result<IncidentUpdate, String> {
     let mut update = IncidentUpdate {
-        title: Some(form.title.clone())
-            .filter(|title| existing.is_some_and(|incident| incident.title != *title)),
+        title: Some(form.title.clone()).filter(|title| existing.is_some() && *title != form.seen_title),
         priority: Some(Some(ReferenceInput::new(Kind::Priority, &form.priority))),
         urgency: Some(Urgency::High),
         ..IncidentUpdate::default()

@@ -56,6 +56,10 @@ fn one_form_declares_a_major_incident_and_a_range_merges_into_it() {
         &["#1 is now a P1 incident, led by bob. Paging carol", "https://meet.example/1", "we are on it"],
     );
     office.wait_for_email("carol", "shop down");
+    let dan = &mut signed_in(&office, "dan");
+    let outdated = dan.press(&form, "Declare", &[("lead", "dan")]);
+    dan.press(outdated.shows(409, &["bob has become the lead"]), "Declare", &[])
+        .shows(200, &["#1 shop down", "led by bob"]);
     office.run("pd resolve 3");
     bob.press(&declared, "Merge into", &[("text", "2-40")]).shows(400, &["no incident #40"]);
     bob.press(&declared, "Merge into", &[("text", "1 - 4")]).shows(200, &["Merged #2, #4 into P1 #1"]);
