@@ -1,12 +1,15 @@
 //! `/app/on_call/override`: previews a schedule override and its conflicts, and then creates it. The override can
 //! be for any user.
 
+use std::collections::BTreeSet;
+
 use askama::Template;
 use axum::Form;
 use axum::extract::Query;
 use http::StatusCode;
 use pd_api::rest::error::{ApiResult, Error};
 use pd_api::routes::Routes;
+use pd_base::kind::Kind;
 use pd_base::zone::Zone;
 use pd_domain::access::Access::Respond;
 use pd_domain::id::ScheduleId;
@@ -40,6 +43,8 @@ struct Fields {
     /// The start time. If empty, the override starts now.
     from: String,
     until: String,
+    /// The `replaced_users` that the preview showed.
+    replaced: Option<String>,
 }
 
 #[derive(Template)]
@@ -61,7 +66,8 @@ struct Preview {
     when_in_schedule: Option<String>,
     /// Who is replaced, and when.
     replaced: Vec<(String, String)>,
-    warnings: Vec<String>,
+    replaced_users: String,
+    warnings: Vec<Prose>,
 }
 
 impl Fields {
@@ -122,13 +128,14 @@ async fn make_preview(cx: &AppContext, schedule: &Schedule, form: &Fields) -> Re
         (who, span_text(cx, parse_span(&change.start, Some(&change.end))) + &more)
     });
     Ok(Preview {
-        user_name: cx.cx.object::<User>(&new.user.id)?.name.to_string(),
+        user_name: PEOPLE.label(cx, Kind::User, cx.cx.object::<User>(&new.user.id)?.id.into()),
         new,
         when: span_text(cx, span),
         when_in_schedule: (!has_same_offset)
             .then(|| format!("{} in {}", zone.format_range(start, span.end, cx.now), zone.name())),
         replaced: replaced.collect(),
-        warnings: effect.warnings,
+        replaced_users: replaced_users(cx, schedule, span),
+        warnings: effect.warnings.iter().map(Prose::new).collect(),
     })
 }
 
@@ -136,8 +143,23 @@ async fn confirm(mut cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
     cx.use_requested_zone()?;
     let span = form.span(&cx)?;
     let schedule = cx.cx.object::<Schedule>(&form.schedule)?;
+    if form.replaced.as_ref().is_some_and(|previewed| *previewed != replaced_users(&cx, &schedule, span)) {
+        return Err(Error::conflict(
+            "these shifts have changed since the preview; preview the override again",
+        ));
+    }
     let outcome = create(&cx, schedule.id, form.to_override(&cx, span)?).await?;
     Ok(cx.done(&calendar::path(&cx, &schedule, span), outcome))
+}
+
+/// Returns the IDs of the users who are on call in the rest of this span.
+fn replaced_users(cx: &AppContext, schedule: &Schedule, span: Span) -> String {
+    let rest = Span { start: span.start.max(cx.now), ..span };
+    if rest.is_empty() || cx.cx.state.render_cost(schedule.id, rest) > calendar::COST_MAX {
+        return String::new();
+    }
+    let shifts = cx.cx.state.resolve_schedule(schedule).shifts(rest);
+    BTreeSet::from_iter(shifts.iter().map(|shift| shift.on_call.user.as_str())).into_iter().collect()
 }
 
 /// Creates an override. The outcome reports the times that the server stored, and any conflicts.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use pd_base::kind::Kind;
 use pd_domain::id::UserId;
 use pd_domain::on_call::schedule::{OnCallSource, Schedule, Shift, gaps};
 use pd_domain::span::{Span, clip};
@@ -9,6 +10,7 @@ use pd_domain::state::State;
 
 use super::shift;
 use crate::context::AppContext;
+use crate::picker::PEOPLE;
 
 const COLORS: [&str; 9] = ["c0", "c1", "c2", "c3", "c4", "c5", "c6", "c7", "c8"];
 /// Maximum cost of rendering one schedule, in the units of [`Schedule::cost`]. The limit keeps the page fast.
@@ -152,6 +154,9 @@ impl<'a> Entries<'a> {
     }
 
     fn name(&self, user: UserId) -> String {
+        if self.state.users.contains_key(&user) {
+            return PEOPLE.label(self.cx, Kind::User, user.into());
+        }
         self.state.user_name(user).map_or_else(|| user.to_string(), ToString::to_string)
     }
 }

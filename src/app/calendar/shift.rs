@@ -7,6 +7,8 @@ use askama::Template;
 use axum::Form;
 use pd_api::rest::error::{ApiResult, Error};
 use pd_api::routes::Routes;
+use pd_api::view::View;
+use pd_base::kind::Kind;
 use pd_base::text::some_of;
 use pd_base::time::Timestamp;
 use pd_domain::access::Access::{Observe, Respond};
@@ -64,8 +66,8 @@ struct ShiftPage {
     from: String,
     until: String,
     span: Span,
-    /// The ID and the whole period of the override that this shift is part of.
-    from_override: Option<(String, String)>,
+    /// The ID of the override that this shift is part of, and what removing it would do.
+    from_override: Option<(String, Outcome)>,
     is_own: bool,
     may_change: bool,
     swaps: Vec<swap::Candidate>,
@@ -92,16 +94,15 @@ async fn show(mut cx: AppContext) -> ApiResult {
         frame: cx.frame(ON_CALL, ""),
         calendar: super::path(&cx, &schedule, week),
         query: shift_query(&cx, &schedule, at),
-        who: on_call.map(|on_call| view.name(on_call.user).into_owned()),
+        who: on_call.map(|on_call| PEOPLE.label(&cx, Kind::User, on_call.user.into())),
         when: span_text(&cx, whole),
         from: if span.start > cx.now { field(span.start) } else { String::new() },
         until: field(span.end),
         span: Span { start: span.start.max(cx.now), ..span },
-        from_override: schedule
-            .overrides
-            .iter()
-            .find(is_source)
-            .map(|entry| (entry.id.to_string(), span_text(&cx, entry.span()))),
+        from_override: schedule.overrides.iter().find(is_source).map(|entry| {
+            let period = Outcome::new(format!("This removes it {}.", span_text(&cx, entry.span())));
+            (entry.id.to_string(), without_override(&cx, &view, &schedule, entry, period))
+        }),
         is_own,
         may_change: authorize_shifts(view.state, cx.cx.principal(), schedule.id, |_| is_own).is_ok(),
         swaps: shift.map(|shift| swap::candidates(&cx, &view, &schedule, shift)).unwrap_or_default(),
@@ -119,24 +120,34 @@ async fn remove_override(mut cx: AppContext, Form(form): Form<Removal>) -> ApiRe
     let (schedule, at) = selection(&mut cx)?;
     let removed = schedule.overrides.iter().find(|entry| entry.id.as_str() == form.id && entry.end > cx.now);
     let removed =
-        removed.ok_or_else(|| Error::conflict("this override has already ended or been removed"))?.span();
+        removed.ok_or_else(|| Error::conflict("this override has already ended or been removed"))?;
     cx.send(endpoints::DELETE_OVERRIDE.call_at((schedule.id.as_str(), form.id.as_str()))).await?;
-    cx.reload();
     let view = cx.cx.view()?;
-    // A running override is ended at about the current second.
-    let freed = Span { start: removed.start.max(view.now.plus(Duration::from_secs(1))), ..removed };
-    let mut outcome = Outcome::new("Override removed.");
-    if let Some(resolved) = view.state.resolve_schedule_by_id(schedule.id)
-        && view.state.render_cost(schedule.id, freed) <= COST_MAX
-    {
-        let shifts = resolved.shifts(freed);
-        let names = some_of(join_by_user(&shifts).into_iter().map(|(_, user)| view.name(user)), NAMED_MAX);
-        if !names.is_empty() {
-            outcome = outcome.and(&format!("On call instead: {names}."));
-        }
-        if let Some(gap) = gaps(&shifts, freed).first() {
-            outcome = outcome.warn(&format!("Nobody is on call {}.", span_text(&cx, *gap)));
-        }
+    let outcome = without_override(&cx, &view, &schedule, removed, Outcome::new("Override removed."));
+    Ok(cx.done(&super::path(&cx, &schedule, Span { start: at, ..removed.span() }), outcome))
+}
+
+/// Adds who is on call without this override to a message, and warns if nobody is.
+fn without_override(
+    cx: &AppContext,
+    view: &View<'_>,
+    schedule: &Schedule,
+    removed: &Override,
+    mut message: Outcome,
+) -> Outcome {
+    let freed = Span { start: removed.start.max(cx.now), end: removed.end };
+    if view.state.render_cost(schedule.id, freed) > COST_MAX {
+        return message;
     }
-    Ok(cx.done(&super::path(&cx, &schedule, Span { start: at, ..removed }), outcome))
+    let mut remaining = schedule.clone();
+    remaining.overrides.retain(|entry| entry.id != removed.id);
+    let shifts = view.state.resolve_schedule(&remaining).shifts(freed);
+    let names = some_of(join_by_user(&shifts).into_iter().map(|(_, user)| view.name(user)), NAMED_MAX);
+    if !names.is_empty() {
+        message = message.and(&format!("On call instead: {names}."));
+    }
+    match gaps(&shifts, freed).first() {
+        Some(gap) => message.warn(&format!("Without it, nobody is on call {}.", span_text(cx, *gap))),
+        None => message,
+    }
 }

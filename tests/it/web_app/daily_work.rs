@@ -21,7 +21,9 @@ fn calendar_shift_is_overridden_restored_and_swapped() {
     let overridden = bob.press(&preview, "Confirm override", &[]);
     assert_contains_all(&on_call_at("2041-01-17T00:30Z"), &["dan"]);
     let added = bob.follow(overridden.shows(200, &["09:00–10:00 · override"]), "dan");
-    bob.press(&added, "Remove override", &[]).shows(200, &["Override removed. On call instead: carol."]);
+    bob.press(&preview, "Confirm override", &[]).shows(409, &["changed since the preview"]);
+    bob.press(added.shows(200, &["On call instead: carol."]), "Remove override", &[])
+        .shows(200, &["Override removed. On call instead: carol."]);
 
     let swap = bob.press(&shift, "Preview swap", &[]);
     bob.press(&swap, "Confirm swap", &[]).shows(200, &["Swapped the shifts of carol and bob."]);
@@ -107,4 +109,15 @@ fn rejected_address_comes_back_in_its_form() {
         let rejected = bob.press(&form, button, &[(field, "erin at example")]);
         assert_contains_all(&rejected.shows(400, &[button]).html, &["value=\"erin at example\""]);
     }
+}
+
+#[test]
+fn postmortem_names_only_the_first_merged_incidents() {
+    let office = office();
+    office.run("for n in $(seq 13); do pd trigger \"alert $n\" --service shop; done");
+    office.trigger("shop", "last alert");
+    let bob = &mut signed_in(&office, "bob");
+    let incident = bob.open(&office.url("/app/incidents/1"));
+    bob.press(&incident, "Merge into", &[("text", "2-14")]);
+    assert_contains_all(&office.run("pd postmortem 1"), &["13 incidents merged", "11 and 3 more"]);
 }
