@@ -10,6 +10,7 @@ use pd_api::routes::Routes;
 use pd_base::kind::Kind;
 use pd_domain::access::Access::Configure;
 use pd_domain::id::MaintenanceWindowId;
+use pd_domain::service::OWN_SERVICE;
 use pd_wire::endpoint::undocumented;
 use pd_wire::endpoints;
 
@@ -87,7 +88,7 @@ async fn review_or_delete(mut cx: AppContext, collection: &str, reviewed: Option
                     planned.apply(&mut cx.cx).await?;
                     return Ok(cx.done(&subject.list_page(), Outcome::new(format!("Deleted {what}."))));
                 }
-                page.plan.warn(consequence(&subject));
+                page.plan.warn(consequence(&subject, name));
                 page.plan
                     .warnings
                     .extend(planned.plan.notes.iter().chain(&planned.plan.team_impact).map(Prose::new));
@@ -116,8 +117,11 @@ fn running_window(cx: &AppContext, subject: &Subject) -> Option<MaintenanceWindo
         .map(|window| window.id)
 }
 
-fn consequence(subject: &Subject) -> &'static str {
+fn consequence(subject: &Subject, name: &str) -> &'static str {
     match subject {
+        Subject::Object(Kind::Service, _) if name == OWN_SERVICE => {
+            "the server uses this service to page you about its own problems, such as a failing provider"
+        }
         Subject::Object(Kind::Service, _) => {
             "alerts sent to this service will be rejected and page nobody. This cannot be undone"
         }

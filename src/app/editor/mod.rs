@@ -8,6 +8,7 @@ mod field;
 mod forms;
 mod input;
 mod problem;
+mod renaming;
 mod review;
 mod source;
 mod subject;

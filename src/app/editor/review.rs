@@ -21,6 +21,7 @@ use serde_json::Value;
 use super::field::Control;
 use super::input::{Input, Row};
 use super::problem::Problem;
+use super::renaming;
 use super::subject::Subject;
 use crate::calendar::COST_MAX;
 use crate::context::AppContext;
@@ -44,6 +45,11 @@ pub(super) async fn review(
     let after = Row::of(cx, &saved.fields(), &object);
     let mut view = PlanView::default();
     view.differences = differences(before, &after, typed);
+    let name = &after.inputs[0].text;
+    if let Some(old_name) = before.map(|before| &before.inputs[0].text).filter(|old_name| *old_name != name) {
+        view.warnings
+            .extend(renaming::warnings(&planned.state, saved, old_name, name).iter().map(Prose::new));
+    }
     view.warnings.extend(planned.plan.team_impact.iter().map(Prose::new));
     view.warnings
         .extend(planned.plan.notes.iter().map(|note| Problem::from_message(note, typed).describe(typed)));
@@ -54,6 +60,9 @@ pub(super) async fn review(
                 Kind::Schedule => gap_warning(cx, &planned.state, id.into()),
                 Kind::Team => former_member_warning(cx, &planned.state, id.into()),
                 Kind::Window => window_warning(cx, &planned.state, id.into()),
+                Kind::Service if object["urgency"] == "low" => {
+                    Some("incidents on this service have low urgency, so they do not escalate".to_owned())
+                }
                 Kind::Heartbeat if object["paused"] == true => {
                     Some("a missed ping will not page anyone".to_owned())
                 }

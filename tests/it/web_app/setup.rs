@@ -209,3 +209,13 @@ fn noisy_alert_leads_to_a_rule_that_holds_the_next_one() {
     office.rig.wait_until_idle();
     bob.open(&office.url("/app/incidents?status=held")).shows(200, &["97%"]);
 }
+
+#[test]
+fn renaming_warns_about_rules_that_test_the_old_name() {
+    let office = office();
+    office.run("pd rule add urgent --if \"service == 'shop'\" --severity critical; pd rule add other --if \"service == 'default'\" --priority P3");
+    let bob = &mut signed_in(&office, "bob");
+    let shop = form(&office, bob, "services", "shop");
+    let review = bob.press(&shop, "Review changes", &[("name", "market")]);
+    assert!(!review.shows(200, &["The rule urgent tests this name"]).text().contains("rule other"));
+}
