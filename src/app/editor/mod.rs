@@ -122,7 +122,9 @@ async fn submit(cx: AppContext, Path(collection): Path<String>, body: String) ->
 }
 
 impl Editor {
-    fn open(cx: AppContext, collection: &str) -> Result<Self, Error> {
+    fn open(mut cx: AppContext, collection: &str) -> Result<Self, Error> {
+        // The form keeps the zone that it was opened in, even if the user changes theirs before saving.
+        cx.use_requested_zone()?;
         let subject = Subject::requested(&cx, collection)?;
         let object = subject.load(&cx, &cx.cx.state)?;
         let stored = Row::of(&cx, &subject.fields(), &object);
@@ -281,11 +283,12 @@ impl Editor {
         let is_schedule = matches!(self.subject, Subject::Object(Kind::Schedule, _));
         let (widgets, suggestions) =
             Renderer::render(&self.cx, &self.typed, &self.problems, self.focus.take());
-        let context = ["team", "guide"].map(|name| (name, self.cx.cx.query.get(name).unwrap_or_default()));
+        let [team, guide] =
+            ["team", "guide"].map(|name| (name, self.cx.cx.query.get(name).unwrap_or_default()));
         let mut page = EditorPage {
             frame: Frame { title: self.title()?, ..self.cx.frame(SETUP, "") },
             intro: self.subject.form().intro,
-            action: self.subject.path("edit", &context),
+            action: self.subject.path("edit", &[team, guide, ("zone", self.cx.reader.zone.name())]),
             cancel: self.next_page(&self.subject),
             delete: (!self.subject.is_new()).then(|| self.subject.path("delete", &[])),
             version: self.version.clone(),

@@ -219,3 +219,23 @@ fn renaming_warns_about_rules_that_test_the_old_name() {
     let review = bob.press(&shop, "Review changes", &[("name", "market")]);
     assert!(!review.shows(200, &["The rule urgent tests this name"]).text().contains("rule other"));
 }
+
+#[test]
+fn saved_times_are_the_ones_that_the_form_meant() {
+    let office = office();
+    office.run("pd user set bob --zone Europe/Berlin; pd heartbeat create job --service shop --period 1d");
+    let bob = &mut signed_in(&office, "bob");
+    let heartbeat = form(&office, bob, "heartbeats", "job");
+    save(bob, &heartbeat, &[("period", "1h")]).shows(200, &["Grace period6m"]);
+    let window = bob.open(&office.url("/app/edit/maintenance_windows"));
+    let typed = [
+        ("description", "upgrade"),
+        ("services.0", "shop"),
+        ("start", "2041-01-05T10:00"),
+        ("end", "2041-01-05T11:00"),
+    ];
+    let review = bob.press(&window, "Review changes", &typed);
+    office.run("pd user set bob --zone America/New_York");
+    bob.press(&review, "Save", &[]).shows(200, &["Created maintenance window"]);
+    assert_contains_all(&office.run("pd export"), &["2041-01-05T09:00:00Z"]);
+}

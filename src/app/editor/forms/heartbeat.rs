@@ -1,8 +1,11 @@
 //! The form for heartbeats.
 
-use serde_json::json;
+use pd_base::config::duration;
+use pd_domain::service::heartbeat::Heartbeat;
+use serde_json::{Value, json};
 
 use super::{Form, NAME, own_zone, selected_service};
+use crate::context::AppContext;
 use crate::editor::field::Control::{Checkbox, Choice, Duration, Pick, Text, Zone};
 use crate::editor::field::{field, take};
 use crate::picker::SERVICES;
@@ -32,11 +35,18 @@ pub(super) const HEARTBEAT: Form = Form {
         field("paused", "Paused", Checkbox),
     ],
     blank: |cx| json!({"service": selected_service(cx)}),
-    from_file: |_, heartbeat| {
-        heartbeat["timing"] = json!(if heartbeat["cron"].is_null() { "period" } else { "cron" })
-    },
+    from_file,
     to_file: |_, heartbeat, _| {
         take(heartbeat, "timing");
         Ok(())
     },
 };
+
+fn from_file(_: &AppContext, heartbeat: &mut Value) {
+    heartbeat["timing"] = json!(if heartbeat["cron"].is_null() { "period" } else { "cron" });
+    // A default grace period stays empty, so that it shrinks with the interval.
+    let [period, grace] = ["period", "grace"].map(|key| duration(heartbeat[key].as_str()?).ok());
+    if grace == Some(Heartbeat::default_grace(period.unwrap_or_default())) {
+        take(heartbeat, "grace");
+    }
+}
