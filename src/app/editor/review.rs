@@ -7,6 +7,7 @@ use pd_api::rest::error::Error;
 use pd_base::kind::Kind;
 use pd_base::text::{count_of, some_of};
 use pd_domain::decide::first_level_users;
+use pd_domain::event::expression::Condition;
 use pd_domain::id::{MaintenanceWindowId, ObjectId, PolicyId, ScheduleId, ServiceId, TeamId, UserId};
 use pd_domain::on_call::schedule::gaps;
 use pd_domain::span::Span;
@@ -53,6 +54,9 @@ pub(super) async fn review(
     view.warnings.extend(planned.plan.team_impact.iter().map(Prose::new));
     view.warnings
         .extend(planned.plan.notes.iter().map(|note| Problem::from_message(note, typed).describe(typed)));
+    if let Some(warning) = object["when"].as_str().and_then(|source| Condition::new(source).warning()) {
+        view.warn(format!("check the condition: {warning}"));
+    }
     match *saved {
         Subject::Object(kind, Some(id)) => {
             add_paging(cx, &planned.state, kind, id, &mut view)?;

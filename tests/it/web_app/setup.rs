@@ -202,6 +202,8 @@ fn noisy_alert_leads_to_a_rule_that_holds_the_next_one() {
     );
     let noise = bob.follow(&trends, "Noise");
     let rule = bob.follow(&noise, "Create rule");
+    bob.press(&rule, "Review changes", &[("when", "severity != 'critcal'")])
+        .shows(200, &["Check the condition"]);
     let review = bob.press(&rule, "Review changes", &[]);
     bob.press(review.shows(200, &["Matching alerts: 1 of 1"]), "Save", &[])
         .shows(200, &["delays pages by 5m"]);
