@@ -71,6 +71,7 @@ struct Editor {
     typed: Row,
     /// The version of `stored` that the user started from.
     version: String,
+    secret_version: String,
     status: StatusCode,
     problems: Vec<Problem>,
     focus: Option<String>,
@@ -85,6 +86,7 @@ struct EditorPage {
     cancel: String,
     delete: Option<String>,
     version: String,
+    secret_version: String,
     source: SourceNotice,
     /// Each problem, with the name of its input.
     problems: Vec<(String, Prose)>,
@@ -111,6 +113,7 @@ async fn submit(cx: AppContext, Path(collection): Path<String>, body: String) ->
     let submission = Submission::parse(&body);
     editor.typed = submission.read(&editor.subject.fields())?;
     editor.version = submission.get("version").to_owned();
+    editor.secret_version = submission.get("secret_version").to_owned();
     match submission.get("op").split_once(':').unwrap_or_default() {
         ("review", _) => editor.review_or_save(None).await,
         ("save", digest) => editor.review_or_save(Some(digest)).await,
@@ -131,6 +134,7 @@ impl Editor {
         Ok(Self {
             typed: stored.clone(),
             version: stored.version(),
+            secret_version: subject.secret_version(&cx.cx.state),
             cx,
             subject,
             object,
@@ -166,6 +170,17 @@ impl Editor {
     /// Saves the edit if its plan is the one that the user has reviewed. Otherwise, shows the plan or the problems.
     async fn review_or_save(mut self, reviewed: Option<&str>) -> ApiResult {
         self.typed.remove_empty_rows();
+        let secret_version = self.subject.secret_version(&self.cx.cx.state);
+        if secret_version != self.secret_version
+            && self.typed.input("secret").is_some_and(|input| !input.text.is_empty())
+        {
+            self.secret_version = secret_version;
+            let conflict = Problem::new(
+                "secret",
+                "someone else changed it while you were editing. Clear this field to keep theirs",
+            );
+            return self.reject(StatusCode::CONFLICT, vec![conflict]).await;
+        }
         let is_outdated = !self.subject.is_new() && self.version != self.stored.version();
         if is_outdated && let Err(conflicts) = self.merge_other_changes() {
             return self.reject(StatusCode::CONFLICT, conflicts).await;
@@ -198,8 +213,13 @@ impl Editor {
         let conflicts = self.typed.merge(&self.version, &self.stored);
         self.version = self.stored.version();
         let problems = Vec::from_iter(conflicts.iter().map(|theirs| {
-            let value = theirs.describe().join("; ");
-            Problem::new(theirs.field.key, format!("while you were editing, someone else changed this to “{value}”. Add their change to yours, or reload the page to start from theirs"))
+            let change = if self.stored.applies(&theirs.field) {
+                format!("changed this to “{}”", theirs.describe().join("; "))
+            } else {
+                "turned off the setting that this belongs to".to_owned()
+            };
+            let advice = "Add their change to yours, or cancel to keep theirs";
+            Problem::new(theirs.field.key, format!("while you were editing, someone else {change}. {advice}"))
         }));
         if problems.is_empty() { Ok(()) } else { Err(problems) }
     }
@@ -292,6 +312,7 @@ impl Editor {
             cancel: self.next_page(&self.subject),
             delete: (!self.subject.is_new()).then(|| self.subject.path("delete", &[])),
             version: self.version.clone(),
+            secret_version: self.secret_version.clone(),
             source: SourceNotice::new(&self.cx, &self.subject),
             problems: self
                 .problems

@@ -1,6 +1,7 @@
 //! What is being edited, and where it is in a configuration file.
 
 use pd_api::configuration::edit::{self, Edit};
+use pd_api::rest::auth::sha256_hex;
 use pd_api::rest::error::Error;
 use pd_base::integration::IntegrationKind;
 use pd_base::kind::Kind;
@@ -143,6 +144,20 @@ impl Subject {
 
     pub(super) fn name_in<'a>(&self, object: &'a Value) -> &'a str {
         self.form().fields[0].value_in(object).as_str().unwrap_or_default()
+    }
+
+    /// Returns a hash that changes with the subject's secret, which its form does not show.
+    pub(super) fn secret_version(&self, state: &State) -> String {
+        let secret = match *self {
+            Self::Integration(_, Some(id)) => {
+                state.integration(id).and_then(|(_, integration)| Some(&integration.secret.as_ref()?.text))
+            }
+            Self::Object(Kind::TeamChannel, Some(id)) => {
+                state.team_channels.get(&id).and_then(|channel| channel.endpoint.secret.as_ref())
+            }
+            _ => None,
+        };
+        secret.map(|sealed| sha256_hex(&sealed.fingerprint)).unwrap_or_default()
     }
 
     /// Returns the subject in the shape of its form.

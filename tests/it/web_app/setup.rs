@@ -241,3 +241,18 @@ fn saved_times_are_the_ones_that_the_form_meant() {
     bob.press(&review, "Save", &[]).shows(200, &["Created maintenance window"]);
     assert_contains_all(&office.run("pd export"), &["2041-01-05T09:00:00Z"]);
 }
+
+#[test]
+fn integration_keeps_its_type_and_another_users_new_secret() {
+    let office = office();
+    let bob = &mut signed_in(&office, "bob");
+    let blank = bob.open(&office.url("/app/edit/integrations?service=shop"));
+    let created = save(bob, &blank, &[("name", "dashboards"), ("type", "grafana")]);
+    let form = bob.follow(&created, "Edit");
+    bob.press(&form, "Review changes", &[("type", "sentry")])
+        .shows(400, &["Alert source: it cannot be changed"]);
+    let reviewed = bob.press(&form, "Review changes", &[("secret", "the first long secret")]);
+    save(&mut signed_in(&office, "carol"), &form, &[("secret", "the second long secret")])
+        .shows(200, &["Saved"]);
+    bob.press(&reviewed, "Save", &[]).shows(409, &["Signing secret: someone else changed it"]);
+}

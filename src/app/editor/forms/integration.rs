@@ -5,6 +5,7 @@ use serde_json::json;
 use super::{Form, NAME, PLAIN};
 use crate::editor::field::Control::{Choice, Code, Secret, Text};
 use crate::editor::field::{Field, field};
+use crate::editor::problem::Problem;
 
 const TYPES: &[(&str, &str)] = &[
     ("events", "Events API v2 (any tool that supports PagerDuty)"),
@@ -33,7 +34,7 @@ pub(in crate::editor) const INTEGRATION: Form = Form {
     intro: "An integration gives a monitoring tool its own key for sending alerts to this service.",
     fields: &[
         NAME,
-        field("type", "Alert source", Choice(TYPES)),
+        field("type", "Alert source", Choice(TYPES)).help("It cannot be changed later."),
         field("settings.integration_email", "Email address", Text)
             .when("type", &["email"])
             .help("The address that alerts are sent to."),
@@ -45,6 +46,9 @@ pub(in crate::editor) const INTEGRATION: Form = Form {
         for_webhooks("settings.templates.resolve_if", "Resolve if", "Such as `event.status == 'ok'`."),
     ],
     to_file: |_, integration, before| {
+        if !before["type"].is_null() && integration["type"] != before["type"] {
+            return Err(Problem::new("type", "it cannot be changed; add another integration instead"));
+        }
         // In a file, omitting the settings leaves them unchanged.
         if integration["settings"].is_null() && !before["settings"].is_null() {
             integration["settings"] = json!({});
