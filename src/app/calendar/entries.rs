@@ -43,6 +43,8 @@ pub(crate) struct Entries<'a> {
     state: &'a State,
     schedule: &'a Schedule,
     pub(super) range: Span,
+    /// The part of `range` whose shifts are shown.
+    rendered: Span,
     shifts: Vec<Shift>,
     colors: BTreeMap<UserId, &'static str>,
     has_links: bool,
@@ -51,7 +53,7 @@ pub(crate) struct Entries<'a> {
 impl<'a> Entries<'a> {
     /// Returns `None` if the schedule has too many shifts to show.
     pub(crate) fn new(cx: &'a AppContext, schedule: &'a Schedule, range: Span) -> Option<Self> {
-        Some(Self { has_links: true, ..Self::unsaved(cx, &cx.cx.state, schedule, range)? })
+        Some(Self { has_links: true, ..Self::render(cx, &cx.cx.state, schedule, range, range)? })
     }
 
     /// Like [`Self::new`], but for the state that an edit would produce.
@@ -61,10 +63,21 @@ impl<'a> Entries<'a> {
         schedule: &'a Schedule,
         range: Span,
     ) -> Option<Self> {
+        // A planned state has no history, so it would show the edit changing the past.
+        Self::render(cx, state, schedule, range, Span { start: range.start.max(cx.now), ..range })
+    }
+
+    fn render(
+        cx: &'a AppContext,
+        state: &'a State,
+        schedule: &'a Schedule,
+        range: Span,
+        rendered: Span,
+    ) -> Option<Self> {
         if state.render_cost(schedule.id, range) > COST_MAX {
             return None;
         }
-        let shifts = state.resolve_schedule(schedule).shifts(range);
+        let shifts = state.resolve_schedule(schedule).shifts(rendered);
         let others = shifts.iter().map(|shift| shift.on_call.user).filter(|user| *user != cx.user.id);
         let mut colors = assign_colors(state.users.by_age(), &others.collect());
         colors.insert(cx.user.id, "own");
@@ -73,6 +86,7 @@ impl<'a> Entries<'a> {
             state,
             schedule,
             range,
+            rendered,
             shifts,
             colors,
             has_links: false,
@@ -112,10 +126,12 @@ impl<'a> Entries<'a> {
         };
         let mut layers = Vec::new();
         for layer in &self.schedule.layers {
-            layers
-                .push((format!("Layer: {}", layer.name), entries(resolved.layer_shifts(layer, self.range))));
+            layers.push((
+                format!("Layer: {}", layer.name),
+                entries(resolved.layer_shifts(layer, self.rendered)),
+            ));
         }
-        layers.push(("Overrides".to_owned(), entries(resolved.override_shifts(self.range))));
+        layers.push(("Overrides".to_owned(), entries(resolved.override_shifts(self.rendered))));
         layers.retain(|(_, entries)| !entries.is_empty());
         layers
     }

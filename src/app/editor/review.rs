@@ -60,6 +60,9 @@ pub(super) async fn review(
     match *saved {
         Subject::Object(kind, Some(id)) => {
             add_paging(cx, &planned.state, kind, id, &mut view)?;
+            if object["group_by"] == "time" && object["grouping"]["within"].is_null() {
+                view.warn("without a time in “Group within”, unrelated alerts join an open incident until it is resolved, instead of paging");
+            }
             let warning = match kind {
                 Kind::Schedule => gap_warning(cx, &planned.state, id.into()),
                 Kind::Team => former_member_warning(cx, &planned.state, id.into()),
@@ -146,7 +149,7 @@ fn add_paging(
             view.warn(format!("no contact method can reach {}", user.name()));
         }
         let who = if recipients.is_empty() {
-            "✕ Nobody at the first level, so it escalates immediately".to_owned()
+            "✕ The first level would reach nobody".to_owned()
         } else {
             recipients.describe(LISTED_MAX)
         };
@@ -204,7 +207,12 @@ fn window_warning(cx: &AppContext, after: &State, id: MaintenanceWindowId) -> Op
     let alerts = if window.condition.is_some() { "matching alerts" } else { "alerts" };
     let when = span_text(cx, Span { start: window.start, end: window.end });
     let repeats = if window.weekly.is_some() { ", and in every later occurrence" } else { "" };
-    Some(format!("new {alerts} on {services} will not page {when} ({}){repeats}", cx.reader.zone.name()))
+    let mut warning =
+        format!("new {alerts} on {services} will not page {when} ({}){repeats}", cx.reader.zone.name());
+    if cx.cx.state.windows.get(&id).is_some_and(|old| old.is_running(cx.now)) {
+        warning += ". Held incidents that it no longer covers will page when you save";
+    }
+    Some(warning)
 }
 
 /// Tries a rule's condition on past alerts.

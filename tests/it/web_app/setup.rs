@@ -213,11 +213,12 @@ fn noisy_alert_leads_to_a_rule_that_holds_the_next_one() {
 }
 
 #[test]
-fn renaming_warns_about_rules_that_test_the_old_name() {
+fn review_warns_about_unlimited_grouping_and_rules_that_test_an_old_name() {
     let office = office();
     office.run("pd rule add urgent --if \"service == 'shop'\" --severity critical; pd rule add other --if \"service == 'default'\" --priority P3");
     let bob = &mut signed_in(&office, "bob");
     let shop = form(&office, bob, "services", "shop");
+    bob.press(&shop, "Review changes", &[("group_by", "time")]).shows(200, &["unrelated alerts join"]);
     let review = bob.press(&shop, "Review changes", &[("name", "market")]);
     assert!(!review.shows(200, &["The rule urgent tests this name"]).text().contains("rule other"));
 }

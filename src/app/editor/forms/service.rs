@@ -58,7 +58,10 @@ pub(super) const SERVICE: Form = Form {
         )),
         DESCRIPTION,
         field("group_by", "Alert grouping", Choice(GROUPINGS)).advanced(),
-        field("grouping.within", "Group within", Duration).when("group_by", &["time", "fields"]).advanced(),
+        field("grouping.within", "Group within", Duration)
+            .help("Such as `10m`.")
+            .when("group_by", &["time", "fields"])
+            .advanced(),
         field("grouping.fields", "Equal fields", list("field", &[field("", "Field", Text)]))
             .required()
             .help("Such as `source`, `class` or `custom_details.cluster`.")
