@@ -15,6 +15,7 @@ use super::middleware::compress;
 pub(crate) const STYLE: &str = include_str!("assets/app.css");
 /// Styles for calendars, reports and setup. The incident screens must load in one round trip, so they omit these.
 pub(crate) const MANAGE_STYLE: &str = include_str!("assets/manage.css");
+pub(crate) const EDITOR_STYLE: &str = include_str!("assets/editor.css");
 const JAVASCRIPT: &str = "text/javascript; charset=utf-8";
 
 /// The app's script with its comments stripped. The script and a page must both fit in the first round trip, and
@@ -25,7 +26,7 @@ static SCRIPT: LazyLock<String> = LazyLock::new(|| without_comment_lines(include
 pub(crate) fn page_headers(referrer_policy: &'static str) -> html::Headers {
     const SOURCES: &str = "script-src 'self'; connect-src 'self'; img-src 'self'; manifest-src 'self'";
     static POLICY: LazyLock<String> =
-        LazyLock::new(|| html::content_policy(&[html::STYLE, STYLE, MANAGE_STYLE], SOURCES));
+        LazyLock::new(|| html::content_policy(&[html::STYLE, STYLE, MANAGE_STYLE, EDITOR_STYLE], SOURCES));
     html::headers(&POLICY, referrer_policy)
 }
 
