@@ -183,7 +183,7 @@ fn app_and_tui_warn_about_override_conflicts() {
     let cleos_id = office.run("pd user show cleo --jq .id");
     let url =
         |until: &str| format!("{}&user={}&from=2041-01-09T18:00&until={until}", form.url, cleos_id.trim());
-    bob.open(&url("2041-01-09T17:00")).shows(200, &["the end must be after the start"]);
+    bob.open(&url("2041-01-09T17:00")).shows(200, &["The end must be after the start."]);
     let preview = bob.open(&url("2041-01-09T22:00"));
     preview.shows(200, &["Replaces bob", "time off"]);
     bob.press(&preview, "Confirm override", &[]).shows(
@@ -191,9 +191,10 @@ fn app_and_tui_warn_about_override_conflicts() {
         &[
             "cleo is on call for primary: Wed 9 Jan, 18:00–22:00.",
             "cleo is on call during their time off",
-            "covered by cleo",
+            "18:00–22:00 · override",
         ],
     );
+    bob.open(&office.url("/app/on_call")).shows(200, &["covered by cleo"]);
 
     let screen = terminal(&office, "tui");
     screen.wait_for_text("Off call; next Wed 10:00");
