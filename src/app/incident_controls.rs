@@ -3,7 +3,6 @@
 
 use askama::Template;
 use pd_api::view::View;
-use pd_base::kind::Kind;
 use pd_base::triage::Phase;
 use pd_domain::id::{IncidentNumber, UserId};
 use pd_domain::incident::Incident;
@@ -15,7 +14,6 @@ use pd_wire::rest::status_update::Recipients;
 use super::context::AppContext;
 use super::frame::Frame;
 use super::incident_actions::Act;
-use super::picker::PEOPLE;
 use super::row::merged_into;
 
 const AUDIENCE_MAX: usize = 10;
@@ -71,12 +69,11 @@ pub(crate) struct Fields {
 
 impl Fields {
     pub(crate) fn new(cx: &AppContext, view: &View<'_>, incident: &Incident, audience: &Recipients) -> Self {
-        let reader = cx.user.id;
         Self {
             number: incident.number,
             title: incident.title.to_string(),
             form_id: incident.revision,
-            reader: PEOPLE.label(cx, Kind::User, reader.into()),
+            reader: cx.person(cx.user.id),
             has_bridge: incident.conference_bridge.is_some(),
             next_level: view.state.escalation_level(incident).saturating_add(1),
             priorities: view

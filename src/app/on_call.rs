@@ -168,7 +168,7 @@ fn card(cx: &AppContext, view: &View<'_>, schedule: &Schedule, range: Span) -> S
     ScheduleCard {
         id: schedule.id,
         name: schedule.name.to_string(),
-        now: shift.map(|shift| (view.name(shift.on_call.user).into_owned(), until(cx, shift.span.end))),
+        now: shift.map(|shift| (cx.person(shift.on_call.user), until(cx, shift.span.end))),
         end: shift.map(|shift| shift.span.end).filter(|end| *end < TIME_MAX).map(Timestamp::to_iso),
         is_own_shift: shift.is_some_and(|shift| shift.on_call.user == me),
         has_own_shifts: schedule.includes_user(me, cx.now),

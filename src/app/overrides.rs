@@ -9,7 +9,6 @@ use axum::extract::Query;
 use http::StatusCode;
 use pd_api::rest::error::{ApiResult, Error};
 use pd_api::routes::Routes;
-use pd_base::kind::Kind;
 use pd_base::zone::Zone;
 use pd_domain::access::Access::Respond;
 use pd_domain::id::ScheduleId;
@@ -122,13 +121,15 @@ async fn make_preview(cx: &AppContext, schedule: &Schedule, form: &Fields) -> Re
     let start = span.start.max(cx.now);
     let has_same_offset = [start, span.end].iter().all(|at| zone.offset(*at) == cx.reader.zone.offset(*at));
     let replaced = effect.moves.iter().map(|change| {
-        let who =
-            change.from.as_ref().map_or_else(|| "Fills a gap".to_owned(), |name| format!("Replaces {name}"));
+        let who = match &change.from {
+            Some(name) => format!("Replaces {}", cx.person_in_response(change.from_id.as_deref(), name)),
+            None => "Fills a gap".to_owned(),
+        };
         let more = if change.more > 0 { format!(", and {} more", change.more) } else { String::new() };
         (who, span_text(cx, parse_span(&change.start, Some(&change.end))) + &more)
     });
     Ok(Preview {
-        user_name: PEOPLE.label(cx, Kind::User, cx.cx.object::<User>(&new.user.id)?.id.into()),
+        user_name: cx.person(cx.cx.object::<User>(&new.user.id)?.id),
         new,
         when: span_text(cx, span),
         when_in_schedule: (!has_same_offset)
@@ -181,7 +182,7 @@ pub(crate) async fn create(
     let who = if created.user.id == cx.user.id.as_str() {
         "You are".to_owned()
     } else {
-        format!("{} is", created.user.name())
+        format!("{} is", cx.person_in_response(Some(&created.user.id), created.user.name()))
     };
     // If the requested start is in the past, the server starts the override when it processes the request. That is
     // later than `cx.now`, so compare with a fresh timestamp.

@@ -150,6 +150,21 @@ impl Picker {
     }
 }
 
+impl AppContext {
+    /// Returns a current or former user's name. Users who share a name are told apart by their email addresses.
+    pub(crate) fn person(&self, user: UserId) -> String {
+        if self.cx.state.users.contains_key(&user) {
+            return PEOPLE.label(self, Kind::User, user.into());
+        }
+        self.cx.state.user_name(user).map_or_else(|| user.to_string(), ToString::to_string)
+    }
+
+    /// Like [`Self::person`], for a user in an API response. A plan can name a user who has no ID yet.
+    pub(crate) fn person_in_response(&self, id: Option<&str>, name: &str) -> String {
+        id.and_then(|id| id.parse().ok()).map_or_else(|| name.to_owned(), |user| self.person(user))
+    }
+}
+
 /// Returns the objects with this email address, ID or name.
 pub(crate) fn find(cx: &AppContext, kind: Kind, text: &str) -> Vec<ObjectId> {
     let Some(table) = cx.cx.state.table(kind) else { return Vec::new() };

@@ -57,7 +57,10 @@ impl PlanView {
     pub(crate) fn add_shifts(&mut self, cx: &AppContext, changes: &[ShiftChange]) {
         let mut lines = Vec::new();
         for change in changes {
-            let who = match (&change.from, &change.to) {
+            let from =
+                change.from.as_ref().map(|name| cx.person_in_response(change.from_id.as_deref(), name));
+            let to = change.to.as_ref().map(|name| cx.person_in_response(change.to_id.as_deref(), name));
+            let who = match (from, to) {
                 (Some(from), Some(to)) => format!("{to} instead of {from}"),
                 (None, Some(to)) => format!("{to} instead of nobody"),
                 (Some(from), None) => format!("✕ Nobody instead of {from}"),

@@ -89,6 +89,8 @@ pub fn to_wire(before: &State, after: &State, schedule: &Schedule, moves: &[Move
             end: zone.to_iso(moved.span.end),
             from: moved.from.map(name),
             to: moved.to.map(name),
+            from_id: moved.from.map(|id| id.to_string()),
+            to_id: moved.to.filter(|id| before.users.contains_key(id)).map(|id| id.to_string()),
             more: 0,
         })
         .collect();

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use pd_base::kind::Kind;
 use pd_domain::id::UserId;
 use pd_domain::on_call::schedule::{OnCallSource, Schedule, Shift, gaps};
 use pd_domain::span::{Span, clip};
@@ -10,7 +9,6 @@ use pd_domain::state::State;
 
 use super::shift;
 use crate::context::AppContext;
-use crate::picker::PEOPLE;
 
 const COLORS: [&str; 9] = ["c0", "c1", "c2", "c3", "c4", "c5", "c6", "c7", "c8"];
 /// Maximum cost of rendering one schedule, in the units of [`Schedule::cost`]. The limit keeps the page fast.
@@ -147,7 +145,7 @@ impl<'a> Entries<'a> {
             Vec::from_iter(spans.take(SHIFTS_MAX).map(|span| Entry {
                 span,
                 kind: EntryKind::TimeOff,
-                name: self.name(user),
+                name: self.cx.person(user),
                 remark: "time off".to_owned(),
                 color: "away",
                 href: None,
@@ -161,19 +159,12 @@ impl<'a> Entries<'a> {
         let (kind, remark) = match (shift.on_call.by, shift.on_call.instead_of) {
             (OnCallSource::Override(_), _) => (EntryKind::Override, "override".to_owned()),
             (OnCallSource::Layer(_), Some(absent)) => {
-                (EntryKind::Shift, format!("for {}", self.name(absent)))
+                (EntryKind::Shift, format!("for {}", self.cx.person(absent)))
             }
             (OnCallSource::Layer(_), None) => (EntryKind::Shift, String::new()),
         };
         let color = self.colors.get(&user).unwrap_or(&COLORS[0]);
-        Entry { span: shift.span, kind, name: self.name(user), remark, color, href: None }
-    }
-
-    fn name(&self, user: UserId) -> String {
-        if self.state.users.contains_key(&user) {
-            return PEOPLE.label(self.cx, Kind::User, user.into());
-        }
-        self.state.user_name(user).map_or_else(|| user.to_string(), ToString::to_string)
+        Entry { span: shift.span, kind, name: self.cx.person(user), remark, color, href: None }
     }
 }
 

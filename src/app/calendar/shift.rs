@@ -8,7 +8,6 @@ use axum::Form;
 use pd_api::rest::error::{ApiResult, Error};
 use pd_api::routes::Routes;
 use pd_api::view::View;
-use pd_base::kind::Kind;
 use pd_base::text::some_of;
 use pd_base::time::Timestamp;
 use pd_domain::access::Access::{Observe, Respond};
@@ -94,7 +93,7 @@ async fn show(mut cx: AppContext) -> ApiResult {
         frame: cx.frame(ON_CALL, ""),
         calendar: super::path(&cx, &schedule, week),
         query: shift_query(&cx, &schedule, at),
-        who: on_call.map(|on_call| PEOPLE.label(&cx, Kind::User, on_call.user.into())),
+        who: on_call.map(|on_call| cx.person(on_call.user)),
         when: span_text(&cx, whole),
         from: if span.start > cx.now { field(span.start) } else { String::new() },
         until: field(span.end),
@@ -142,7 +141,7 @@ fn without_override(
     let mut remaining = schedule.clone();
     remaining.overrides.retain(|entry| entry.id != removed.id);
     let shifts = view.state.resolve_schedule(&remaining).shifts(freed);
-    let names = some_of(join_by_user(&shifts).into_iter().map(|(_, user)| view.name(user)), NAMED_MAX);
+    let names = some_of(join_by_user(&shifts).into_iter().map(|(_, user)| cx.person(user)), NAMED_MAX);
     if !names.is_empty() {
         message = message.and(&format!("On call instead: {names}."));
     }

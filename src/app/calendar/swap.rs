@@ -69,7 +69,7 @@ pub(super) fn candidates(
     sides.sort_by_key(|side| side.extent);
     let candidate = |side: &Side| Candidate {
         at: side.extent.start.to_iso_millis(),
-        label: format!("{}: {}", view.name(side.user), span_text(cx, side.extent)),
+        label: format!("{}: {}", cx.person(side.user), span_text(cx, side.extent)),
     };
     sides.iter().map(candidate).collect()
 }
@@ -151,15 +151,11 @@ async fn preview(mut cx: AppContext) -> ApiResult {
     let swap = Swap::new(&cx, &schedule, at, &with)?;
     let One(effect) =
         cx.call(endpoints::PREVIEW_OVERRIDES.send_to(schedule.id.as_str(), swap.overrides())).await?;
-    let view = cx.cx.view()?;
     frame::show(&SwapPage {
         frame: Frame { title: format!("Swap shifts in {}", schedule.name), ..cx.frame(ON_CALL, "") },
         query: shift_query(&cx, &schedule, at),
         form: Confirmation { with, digest: swap.digest() },
-        assignments: swap
-            .assignments()
-            .map(|(user, span)| (view.name(user).into_owned(), span_text(&cx, span)))
-            .collect(),
+        assignments: swap.assignments().map(|(user, span)| (cx.person(user), span_text(&cx, span))).collect(),
         warnings: effect.warnings.iter().map(Prose::new).collect(),
     })
 }
@@ -171,9 +167,8 @@ async fn confirm(mut cx: AppContext, Form(form): Form<Confirmation>) -> ApiResul
         return Err(Error::conflict("these shifts have changed since the preview; check the calendar"));
     }
     cx.send(endpoints::SWAP_SHIFTS.send_to(schedule.id.as_str(), swap.overrides())).await?;
-    let view = cx.cx.view()?;
     let [one, other] = &swap.0;
     let outcome =
-        Outcome::new(format!("Swapped the shifts of {} and {}.", view.name(one.user), view.name(other.user)));
+        Outcome::new(format!("Swapped the shifts of {} and {}.", cx.person(one.user), cx.person(other.user)));
     Ok(cx.done(&super::path(&cx, &schedule, one.extent), outcome.undoable()))
 }

@@ -159,7 +159,8 @@ fn add_paging(
             after.object(kind, id).map_or("", |object| object.name())
         );
         if let Some(old) = first_paged(&cx.cx.state, id).filter(|old| *old != users && !old.is_empty()) {
-            detail += &format!(", instead of {}", names.user_names(&old));
+            detail +=
+                &format!(", instead of {}", some_of(old.iter().map(|user| cx.person(*user)), LISTED_MAX));
         }
         lines.push((who, detail));
     }

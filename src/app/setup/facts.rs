@@ -110,7 +110,7 @@ pub(super) fn policy(view: &View<'_>, policy: &EscalationPolicy) -> Facts {
 
 pub(super) fn schedule(cx: &AppContext, view: &View<'_>, schedule: &Schedule) -> Facts {
     let now = match view.state.resolve_schedule(schedule).shift(cx.now) {
-        Some(shift) => format!("{}, {}", view.name(shift.on_call.user), until(cx, shift.span.end)),
+        Some(shift) => format!("{}, {}", cx.person(shift.on_call.user), until(cx, shift.span.end)),
         None => "nobody".to_owned(),
     };
     facts([

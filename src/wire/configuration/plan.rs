@@ -100,6 +100,12 @@ pub struct ShiftChange {
     /// The user who is on call after the change. Omitted if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
+    /// The ID of the user in `from`, because names are not unique.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub from_id: Option<String>,
+    /// The ID of the user in `to`. Omitted if the same plan creates that user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub to_id: Option<String>,
     /// The number of additional changes to this schedule that are not listed. Set only on the last listed
     /// change.
     #[serde(default, skip_serializing_if = "is_none")]

@@ -33,6 +33,23 @@ fn calendar_shift_is_overridden_restored_and_swapped() {
 }
 
 #[test]
+fn previews_tell_people_with_the_same_name_apart() {
+    let office = office_at(Some("2041-01-08T12:00:00Z"));
+    office.run("pd user set carol@example.org --name Alex; pd user set dan@example.org --name Alex");
+    let bob = &mut signed_in(&office, "bob");
+    let schedules = bob.open(&office.url("/app/schedules"));
+    let calendar = bob.follow(&schedules, "primary");
+    let form = bob.follow(&calendar, "Edit");
+    bob.press(&form, "Review changes", &[("layers.0.users.1", "dan@example.org")])
+        .shows(200, &["Alex <dan@example.org> instead of Alex <carol@example.org>"]);
+    let month = bob.follow(&calendar, "Month");
+    let shift = bob.follow(&month, "Alex");
+    bob.press(&shift, "Preview override", &[("user", "dan@example.org")])
+        .shows(200, &["Replaces Alex <carol@example.org>"]);
+    bob.press(&shift, "Preview swap", &[]).shows(200, &["Alex <carol@example.org>"]);
+}
+
+#[test]
 fn one_form_declares_a_major_incident_and_a_range_merges_into_it() {
     let office = office();
     for title in ["first", "second", "third", "fourth"] {

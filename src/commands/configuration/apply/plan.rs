@@ -156,6 +156,7 @@ mod tests {
             from: from.map(str::to_owned),
             to: to.map(str::to_owned),
             more,
+            ..ShiftChange::default()
         };
         let change = |action: &str, kind: &str, name: &str, fields| Change {
             action: action.to_owned(),
