@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use pd_as_code::ConfigContext;
+use pd_domain::access::Access;
 use pd_domain::command::Operation;
 use pd_domain::command::desired::{Deletion, Desired};
 use pd_domain::id::ObjectId;
@@ -47,8 +48,8 @@ pub fn export(cx: &RequestContext, state: &State, id: Option<ObjectId>) -> Resul
 
 impl Edit {
     pub async fn plan(self, cx: &RequestContext) -> Result<PlannedEdit, Error> {
-        if self.configuration.users.is_some() {
-            return Err(Error::internal("an edit cannot contain users"));
+        if self.configuration.users.is_some() && cx.access() < Access::Administer {
+            return Err(Error::denied("only an admin can edit a user"));
         }
         let only = BTreeSet::from_iter(self.id);
         let scope = Scope { team: None, only: Some(&only), deletion: self.deletion };

@@ -7,6 +7,7 @@ mod deletion;
 mod field;
 mod forms;
 mod input;
+mod offboarding;
 mod problem;
 mod renaming;
 mod review;
@@ -58,6 +59,7 @@ pub(crate) fn routes() -> Routes {
         .get(PATH, Configure, show)
         .add_raw(submission, submit)
         .merge(deletion::routes())
+        .merge(offboarding::routes())
         .merge(source::routes())
 }
 

@@ -17,7 +17,9 @@ pub(super) fn warnings(state: &State, subject: &Subject, old: &str, new: &str) -
         _ => Vec::new(),
     };
     let source = subject.item().and_then(|item| state.config_sources.get(&item));
-    if source == Some(&ConfigSource::File) && !matches!(subject, Subject::Rule(..)) {
+    if source == Some(&ConfigSource::File)
+        && !matches!(subject, Subject::Rule(..) | Subject::Object(Kind::User, _))
+    {
         warnings.push(format!(
             "rename it in its file as well, or the next `pd apply` can create `{old}` again beside it"
         ));

@@ -10,6 +10,7 @@ use pd_domain::decide::first_level_users;
 use pd_domain::event::expression::Condition;
 use pd_domain::id::{MaintenanceWindowId, ObjectId, PolicyId, ScheduleId, ServiceId, TeamId, UserId};
 use pd_domain::on_call::schedule::gaps;
+use pd_domain::query::on_call::cover::may_respond;
 use pd_domain::span::Span;
 use pd_domain::state::State;
 use pd_domain::user::Urgency;
@@ -66,6 +67,7 @@ pub(super) async fn review(
             let warning = match kind {
                 Kind::Schedule => gap_warning(cx, &planned.state, id.into()),
                 Kind::Team => former_member_warning(cx, &planned.state, id.into()),
+                Kind::User => demotion_warning(cx, &planned.state, id.into()),
                 Kind::Window => window_warning(cx, &planned.state, id.into()),
                 Kind::Service if object["urgency"] == "low" => {
                     Some("incidents on this service have low urgency, so they do not escalate".to_owned())
@@ -199,6 +201,15 @@ fn former_member_warning(cx: &AppContext, after: &State, id: TeamId) -> Option<S
     let former = members.filter(|user| team.role_of(*user).is_none() && has_shifts(*user));
     let names = some_of(former.filter_map(|user| after.user_name(user)), LISTED_MAX);
     (!names.is_empty()).then(|| format!("the team's schedules will still include {names}"))
+}
+
+fn demotion_warning(cx: &AppContext, after: &State, id: UserId) -> Option<String> {
+    if may_respond(after, id) || !may_respond(&cx.cx.state, id) {
+        return None;
+    }
+    let schedules = after.schedules.referrers(id).filter(|schedule| schedule.includes_user(id, cx.now));
+    let names = some_of(schedules.map(|schedule| &schedule.name), LISTED_MAX);
+    (!names.is_empty()).then(|| format!("an observer is still paged, and this user stays on call in {names}"))
 }
 
 fn window_warning(cx: &AppContext, after: &State, id: MaintenanceWindowId) -> Option<String> {

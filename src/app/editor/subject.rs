@@ -5,7 +5,7 @@ use pd_api::rest::auth::sha256_hex;
 use pd_api::rest::error::Error;
 use pd_base::integration::IntegrationKind;
 use pd_base::kind::Kind;
-use pd_domain::access::Access::Configure;
+use pd_domain::access::Access::{Administer, Configure};
 use pd_domain::command::desired::Deletion;
 use pd_domain::id::{IntegrationId, ObjectId, ServiceId};
 use pd_domain::object::fold_name;
@@ -43,6 +43,7 @@ impl Subject {
         let service = service.map_err(Error::not_found)?.map(|(_, id)| ServiceId::from(id));
         let subject = match Kind::from_plural(collection) {
             Some(Kind::EventRule) => Self::Rule(service, id.map(str::to_owned)),
+            Some(Kind::User) if id.is_none() => return Err(unknown()),
             Some(kind) if forms::of(kind).is_some() => Self::Object(kind, object_id()?),
             None if collection == "integrations" => {
                 Self::Integration(service.ok_or_else(unknown)?, object_id()?.map(Into::into))
@@ -54,6 +55,7 @@ impl Subject {
         match subject.item() {
             // The plan alone decides about a window, because a team may take its services out of a shared one.
             None | Some(ConfigItem::Object(Kind::Window, _)) => {}
+            Some(ConfigItem::Object(Kind::User, _)) => cx.cx.authorize(Administer, &Teams::new(), &action)?,
             Some(ConfigItem::Object(kind, id)) => {
                 cx.cx.authorize(Configure, &state.owners(kind, id), &action)?
             }
@@ -69,6 +71,7 @@ impl Subject {
         let state = &cx.cx.state;
         let principal = cx.cx.principal();
         match (self, self.item()) {
+            (Self::Object(Kind::User, _), _) => principal.is_admin(),
             (_, Some(item)) => state.may_configure(principal, item),
             (Self::Object(Kind::Team, _), None) => principal.account >= Configure,
             (_, None) => principal.highest_access(state) >= Configure,
@@ -192,6 +195,8 @@ impl Subject {
         let taken =
             || Error::invalid(format!("name: another {} is already called `{name}`", self.form().noun));
         match self {
+            // Users are the exception, because files identify them by email address.
+            Self::Object(Kind::User, _) => self.edit(json!({"users": [object]})),
             Self::Object(kind, id) => {
                 let namesakes = state.table(*kind).map(|table| table.ids_by_name(&name)).unwrap_or_default();
                 if *kind != Kind::Window && namesakes.iter().any(|other| Some(*other) != *id) {

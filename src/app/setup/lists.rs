@@ -142,9 +142,7 @@ impl List<'_> {
                 .matching(&state.schedules)
                 .map(|schedule| self.card(schedule, facts::schedule(cx, view, schedule))),
             Kind::Team => &mut self.matching(&state.teams).map(|team| self.card(team, facts::team(team))),
-            Kind::User => &mut self
-                .matching(&state.users)
-                .map(|user| Card { edit: None, ..self.card(user, facts::user(cx, user)) }),
+            Kind::User => &mut self.matching(&state.users).map(|user| self.card(user, facts::user(cx, user))),
             Kind::Heartbeat => &mut self
                 .matching(&state.heartbeats)
                 .map(|heartbeat| self.card(heartbeat, facts::heartbeat(view, heartbeat))),

@@ -175,8 +175,12 @@ async fn user(cx: AppContext, Path(id): Path<String>) -> ApiResult {
     let methods =
         Vec::from_iter(methods.iter().map(|method| format!("{}: {}", method.label, method.address)));
     let view = cx.cx.view()?;
-    let mut page = ObjectPage::read_only(&cx, &*user, facts::user(&cx, &user));
+    let mut page = ObjectPage::new(&cx, &*user, facts::user(&cx, &user));
     if cx.cx.access() >= Administer && user.id != cx.user.id {
+        page.buttons.push(Link::new(
+            "Offboard…",
+            Subject::Object(Kind::User, Some(user.id.into())).path("delete", &[]),
+        ));
         page.action = Some(Link::new("Send invitation", format!("/app/invite/{}", user.id)));
     }
     page.add_fact("Job title", user.job_title.as_deref());

@@ -4,4 +4,5 @@ mod app;
 mod app_incidents;
 mod daily_work;
 mod html_urls;
+mod people;
 mod setup;

@@ -7,6 +7,7 @@ mod policy;
 pub(super) mod schedule;
 mod service;
 mod team;
+mod user;
 mod window;
 
 use pd_base::kind::Kind;
@@ -51,6 +52,7 @@ const WORKDAYS: &str = "monday,tuesday,wednesday,thursday,friday";
 
 pub(super) fn of(kind: Kind) -> Option<&'static Form> {
     Some(match kind {
+        Kind::User => &user::USER,
         Kind::Team => &team::TEAM,
         Kind::TeamChannel => &team::CHANNEL,
         Kind::Schedule => &schedule::SCHEDULE,

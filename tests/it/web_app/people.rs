@@ -1,0 +1,54 @@
+//! What an admin does with users in the app.
+
+use pd_kit::office::{Office, assert_contains_all, office, signed_in};
+use pd_kit::rig::browser::{Browser, Page};
+
+fn admin(office: &Office) -> Browser {
+    office.run("pd user create 'ada <ada@example.org>' --role admin");
+    signed_in(office, "ada")
+}
+
+fn user_page(office: &Office, browser: &mut Browser, name: &str) -> Page {
+    let list = browser.open(&office.url("/app/users"));
+    browser.follow(&list, name)
+}
+
+#[test]
+fn only_an_admin_edits_a_user_and_their_contact_methods_stay() {
+    let office = office();
+    office.run("pd user contact add dan ntfy http://127.0.0.1:9/dan");
+    let ada = &mut admin(&office);
+    let before = office.run("pd export");
+    let dan = user_page(&office, ada, "dan");
+    let form = ada.follow(&dan, "Edit");
+    ada.press(&form, "Review changes", &[("time_zone", "Europe/Berln")]).shows(400, &["Time zone: "]);
+    let review = ada.press(&form, "Review changes", &[("name", "Daniel")]);
+    signed_in(&office, "bob").press(&review, "Save", &[]).shows(403, &["admin"]);
+    let saved = ada.press(&review, "Save", &[]);
+    assert_eq!(office.run("pd export"), before.replace("name = \"dan\"", "name = \"Daniel\""));
+
+    let form = ada.follow(&saved, "Edit");
+    let review = ada.press(&form, "Review changes", &[("role", "observer")]);
+    ada.press(review.shows(200, &["stays on call in backup"]), "Save", &[]);
+    assert_eq!(office.run("pd user show Daniel --jq .role").trim(), "observer");
+}
+
+#[test]
+fn offboarding_applies_only_the_plan_that_was_shown() {
+    let office = office();
+    let ada = &mut admin(&office);
+    let bob = user_page(&office, ada, "bob");
+    let plan = ada.follow(&bob, "Offboard");
+    plan.shows(200, &["Shifts in primary", "carol instead of bob", "Membership in team store"]);
+    ada.press(&plan, "Update plan", &[("successor", "dann")]).shows(400, &["did you mean dan?"]);
+    let changed = ada.press(&plan, "Yes, offboard", &[("successor", "dan")]);
+    changed.shows(409, &["Nothing was done", "dan instead of bob"]);
+
+    office.trigger("shop", "disk full");
+    let with_incident = ada.press(&changed, "Yes, offboard", &[]);
+    ada.press(with_incident.shows(409, &["Incident #1 disk full"]), "Yes, offboard", &[])
+        .shows(200, &["Offboarded bob."]);
+    office.wait_for_email("dan", "disk full");
+    assert_contains_all(&office.run("pd oncall --schedule primary"), &["dan"]);
+    assert!(!office.run("pd user list").contains("bob"));
+}
