@@ -6,13 +6,13 @@ use pd_api::on_call::contact_methods;
 use pd_api::rest::error::{ApiResult, Error};
 use pd_domain::command::Operation;
 use pd_domain::id::ContactMethodId;
-use pd_domain::user::{Channel, ContactMethod};
+use pd_domain::user::{Channel, ContactMethod, User};
 use pd_wire::endpoints;
 use pd_wire::rest::contact_method::{ContactMethodUpdate, Verification};
-use pd_wire::rest::envelope::{Many, One};
+use pd_wire::rest::envelope::One;
 use pd_wire::rest::incident;
 
-use super::{Fields, full_address, rule, show_rejected};
+use super::{Fields, full_address, method_names, rule, show_rejected};
 use crate::PROFILE_PAGE;
 use crate::context::AppContext;
 use crate::outcome::Outcome;
@@ -72,7 +72,7 @@ pub(crate) async fn add_method(mut cx: AppContext, Form(form): Form<Fields>) -> 
         return Err(Error::invalid("this server has no provider for that type of contact method"));
     }
     cx.reload();
-    let mut outcome = method_added(&cx.method_names(cx.methods_with_ids(&added)));
+    let mut outcome = method_added(&method_names(&cx, &cx.user, cx.methods_with_ids(&added)));
     if let Some(warning) = warning {
         outcome = outcome.warn(&format!("{warning}."));
     }
@@ -93,9 +93,12 @@ pub(crate) async fn edit_method(
     let edited =
         user.contact_method(id).ok_or_else(|| Error::conflict("the contact method has been removed"))?;
     let is_phone = |method: &ContactMethod| matches!(method.channel, Channel::Sms | Channel::Phone);
-    let old_address = full_address(&cx, edited);
+    let old_address = full_address(&cx, &cx.user, edited);
     let same_phone = user.contact_methods.iter().filter(|other| {
-        other.id != id && is_phone(edited) && is_phone(other) && full_address(&cx, other) == old_address
+        other.id != id
+            && is_phone(edited)
+            && is_phone(other)
+            && full_address(&cx, &cx.user, other) == old_address
     });
     let ids: Vec<String> =
         [edited].into_iter().chain(same_phone).map(|method| method.id.to_string()).collect();
@@ -109,11 +112,12 @@ pub(crate) async fn edit_method(
         }
     }
     cx.reload();
-    let changed = || cx.methods_with_ids(&ids).filter(|method| full_address(&cx, method) != old_address);
+    let changed =
+        || cx.methods_with_ids(&ids).filter(|method| full_address(&cx, &cx.user, method) != old_address);
     if changed().next().is_none() {
         return Ok(cx.done(PROFILE_PAGE, Outcome::new("The address is unchanged.")));
     }
-    let names = cx.method_names(changed());
+    let names = method_names(&cx, &cx.user, changed());
     let mut outcome =
         Outcome::new(format!("Contact method updated: {names}. Its notification rules were kept."));
     if let Some(warning) = warning {
@@ -135,26 +139,35 @@ pub(crate) async fn add_rule(mut cx: AppContext, Form(form): Form<Fields>) -> Ap
 }
 
 pub(crate) async fn test(cx: AppContext) -> ApiResult {
-    let Many(tested) = cx.call(endpoints::SEND_TEST_PAGE.call_at(cx.user.id.as_str())).await?;
-    let ids = Vec::from_iter(tested.into_iter().map(|method| method.head.id));
+    Ok(cx.done(PROFILE_PAGE, send_test_page(&cx, &cx.user).await?))
+}
+
+/// Tests all of a user's contact methods. The outcome names their addresses, which only that user and admins can
+/// see. The API lets nobody else send a test page.
+pub(crate) async fn send_test_page(cx: &AppContext, user: &User) -> Result<Outcome, Error> {
+    cx.send(endpoints::SEND_TEST_PAGE.call_at(user.id.as_str())).await?;
     let channels = &cx.cx.deps().settings.channels;
     let (usable, unusable): (Vec<_>, Vec<_>) =
-        cx.methods_with_ids(&ids).partition(|method| channels.contains(&method.channel));
+        user.contact_methods.iter().partition(|method| channels.contains(&method.channel));
+    let is_own = user.id == cx.user.id;
     let mut outcome = if usable.is_empty() {
-        Outcome::default().warn("No test page was sent. Add a contact method first.")
+        let who = if is_own { "Add" } else { "Ask them to add" };
+        Outcome::default().warn(&format!("No test page was sent. {who} a contact method first."))
     } else {
-        let names = cx.method_names(usable);
-        Outcome::new(format!("A test page is on its way: {names}. Acknowledge it as you would a real one."))
+        let who = if is_own { "Acknowledge it as you" } else { "Ask them to acknowledge it as they" };
+        let names = method_names(cx, user, usable);
+        Outcome::new(format!("A test page is on its way: {names}. {who} would a real one."))
     };
     if !unusable.is_empty() {
-        outcome = outcome.warn(&format!("This server has no provider for {}.", cx.method_names(unusable)));
+        outcome =
+            outcome.warn(&format!("This server has no provider for {}.", method_names(cx, user, unusable)));
     }
-    Ok(cx.done(PROFILE_PAGE, outcome))
+    Ok(outcome)
 }
 
 pub(crate) async fn confirm(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
     let code = One(Verification { code: form.code });
     let One(verified) = cx.call(endpoints::VERIFY_CONTACT_METHOD.send_to(cx.user.id.as_str(), code)).await?;
-    let name = cx.method_names(cx.methods_with_ids(&[verified.head.id]));
+    let name = method_names(&cx, &cx.user, cx.methods_with_ids(&[verified.head.id]));
     Ok(cx.done(PROFILE_PAGE, Outcome::new(format!("Contact method verified: {name}."))))
 }

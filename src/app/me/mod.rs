@@ -15,7 +15,7 @@ use pd_base::config::exact_duration;
 use pd_domain::access::Access::{ManageSelf, Observe};
 use pd_domain::id::{ContactMethodId, ObjectId, TokenId};
 use pd_domain::query::access::destinations::needs_verification;
-use pd_domain::user::{Channel, ContactMethod, NotificationRule, Occasion, Urgency};
+use pd_domain::user::{Channel, ContactMethod, NotificationRule, Occasion, Urgency, User};
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::feed::FeedCreate;
@@ -27,6 +27,7 @@ use pd_wire::rest::token::TokenCreate;
 use pd_wire::rest::user::UserUpdate;
 use serde::Deserialize;
 
+pub(crate) use self::method_forms::send_test_page;
 use self::method_forms::{add_device, add_method, add_rule, confirm, edit_method, test};
 use super::PROFILE_PAGE;
 use super::context::AppContext;
@@ -201,23 +202,31 @@ fn method_item(cx: &AppContext, method: &ContactMethod) -> MethodItem {
     let is_typed = !matches!(method.channel, Channel::WebPush | Channel::Console | Channel::Push);
     MethodItem {
         id: method.id.to_string(),
-        name: method_name(cx, method),
+        name: method_name(cx, &cx.user, method),
         status: method_status(cx, method),
-        editable_address: is_typed.then(|| full_address(cx, method)),
+        editable_address: is_typed.then(|| full_address(cx, &cx.user, method)),
         rules: rules_using(cx, method),
     }
 }
 
-fn method_name(cx: &AppContext, method: &ContactMethod) -> String {
+fn method_names<'a>(
+    cx: &AppContext,
+    user: &User,
+    methods: impl IntoIterator<Item = &'a ContactMethod>,
+) -> String {
+    name_some(&Vec::from_iter(methods.into_iter().map(|method| method_name(cx, user, method))), NAMED_MAX)
+}
+
+fn method_name(cx: &AppContext, user: &User, method: &ContactMethod) -> String {
     match method.channel {
         Channel::WebPush => format!("Push to {}", method.label),
         Channel::Console => "Server console".to_owned(),
-        channel => format!("{} {}", channel.spec().label, full_address(cx, method)),
+        channel => format!("{} {}", channel.spec().label, full_address(cx, user, method)),
     }
 }
 
-fn full_address(cx: &AppContext, method: &ContactMethod) -> String {
-    let address = cx.cx.open_or_empty(&cx.user, &method.address);
+fn full_address(cx: &AppContext, user: &User, method: &ContactMethod) -> String {
+    let address = cx.cx.open_or_empty(user, &method.address);
     match method.country_code {
         Some(code) if !address.starts_with('+') => format!("+{code} {address}"),
         _ => address,
@@ -261,7 +270,7 @@ fn rule(cx: &AppContext, rule: &NotificationRule) -> Item {
     } else {
         format!("after {}", exact_duration(rule.delay))
     };
-    let method = cx.user.contact_method(rule.contact_method).map(|method| method_name(cx, method));
+    let method = cx.user.contact_method(rule.contact_method).map(|method| method_name(cx, &cx.user, method));
     (rule.id.to_string(), format!("{urgency}, {when}"), method.unwrap_or_default())
 }
 
@@ -294,10 +303,6 @@ impl AppContext {
     /// Returns the user's contact methods that match these REST API IDs.
     fn methods_with_ids<'a>(&'a self, ids: &'a [String]) -> impl Iterator<Item = &'a ContactMethod> {
         self.user.contact_methods.iter().filter(|method| ids.iter().any(|id| id == method.id.as_str()))
-    }
-
-    fn method_names<'a>(&self, methods: impl IntoIterator<Item = &'a ContactMethod>) -> String {
-        name_some(&Vec::from_iter(methods.into_iter().map(|method| method_name(self, method))), NAMED_MAX)
     }
 }
 
@@ -351,7 +356,7 @@ async fn remove(mut cx: AppContext, Path(id): Path<ObjectId>) -> ApiResult {
     } else if state.feeds.referrers(user.id).any(|feed| feed.id.object_id() == id) {
         (endpoints::DELETE_FEED.call_at(id.as_str()), "Calendar feed revoked.".to_owned())
     } else if let Some(method) = user.contact_method(ContactMethodId::from(id)) {
-        let mut text = format!("Contact method removed: {}.", method_name(&cx, method));
+        let mut text = format!("Contact method removed: {}.", method_name(&cx, user, method));
         let rules = rules_using(&cx, method);
         if !rules.is_empty() {
             text = format!("{text} Its notification rules were also removed: {rules}.");

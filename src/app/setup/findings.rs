@@ -7,6 +7,7 @@ use pd_wire::param::TEAM_IDS;
 use pd_wire::rest::analysis::{Check, Finding};
 use pd_wire::rest::envelope::One;
 
+use super::last_resort;
 use super::page::Link;
 use crate::PROFILE_PAGE;
 use crate::context::AppContext;
@@ -27,6 +28,21 @@ pub(super) struct Group {
 pub(super) struct Item {
     pub(super) text: Prose,
     pub(super) fix: Option<Link>,
+}
+
+impl Item {
+    fn new(cx: &AppContext, finding: &Finding) -> Self {
+        let fix = fix(cx, finding);
+        let text = if fix.is_some() { without_command(&finding.summary) } else { finding.summary.clone() };
+        Self { text: Prose::new(text), fix }
+    }
+}
+
+/// Removes the advice to run a command from a finding, for a screen that links to the fix instead.
+fn without_command(summary: &str) -> String {
+    const LEAD_INS: [&str; 5] = [", then run `pd ", "; then run `pd ", "; run `pd ", ": run `pd ", "; `pd "];
+    let end = LEAD_INS.iter().filter_map(|lead_in| summary.rfind(lead_in)).max().unwrap_or(summary.len());
+    summary[..end].replace(" with `pd user last-resort USER`", "")
 }
 
 /// Runs the check for the selected team. If the check itself fails, the failure is reported as a finding.
@@ -50,7 +66,7 @@ pub(super) fn grouped<'a>(cx: &AppContext, findings: impl Iterator<Item = &'a Fi
     for finding in findings {
         let title = title(&finding.kind);
         let is_problem = finding.severity == "problem";
-        let item = || Item { text: Prose::new(&finding.summary), fix: fix(cx, finding) };
+        let item = || Item::new(cx, finding);
         match groups.iter_mut().find(|group| group.title == title && group.is_problem == is_problem) {
             None => groups.push(Group { title, is_problem, count: 1, items: vec![item()] }),
             Some(group) => {
@@ -88,11 +104,19 @@ fn fix(cx: &AppContext, finding: &Finding) -> Option<Link> {
     if finding.kind == "global_rule_silences_teams" {
         return Some(Link::new("Open rules", "/app/event_rules"));
     }
+    if finding.kind.starts_with("last_resort")
+        && cx.cx.principal().is_admin()
+        && !is_about_reader(cx, finding)
+    {
+        return Some(Link::new("Choose last resort", last_resort::PATH));
+    }
     let id: ObjectId = finding.subject.as_ref()?.id.parse().ok()?;
     let kind = *Kind::ALL.iter().find(|kind| cx.cx.state.object(**kind, id).is_some())?;
     let page = format!("/app/{}/{id}", kind.names().plural);
     let form = match kind {
-        Kind::User if id == cx.user.id.into() => Some(Link::new("Add contact method", PROFILE_PAGE)),
+        Kind::User if is_about_reader(cx, finding) => {
+            Some(Link::new("Open your contact methods", PROFILE_PAGE))
+        }
         Kind::Schedule => {
             let date =
                 finding.spans.first().and_then(|span| span.start.split('T').next()).unwrap_or_default();
@@ -109,4 +133,28 @@ fn fix(cx: &AppContext, finding: &Finding) -> Option<Link> {
         _ => return None,
     };
     form.or_else(|| Some(Link::new("Open", page)))
+}
+
+fn is_about_reader(cx: &AppContext, finding: &Finding) -> bool {
+    finding.subject.as_ref().is_some_and(|subject| subject.id == cx.user.id.as_str())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_command_is_removed_from_a_finding() {
+        for (summary, expected) in [
+            ("ann has not signed in; run `pd user invite` to resend it", "ann has not signed in"),
+            ("ann replied STOP; text START, then run `pd user test ann`", "ann replied STOP; text START"),
+            (
+                "choose someone else with `pd user last-resort USER`, and more",
+                "choose someone else, and more",
+            ),
+            ("schedule ops: has gaps; add layers", "schedule ops: has gaps; add layers"),
+        ] {
+            assert_eq!(without_command(summary), expected);
+        }
+    }
 }

@@ -13,6 +13,7 @@ use pd_wire::rest::analysis::Check;
 
 use super::facts::{self, Facts};
 use super::findings::{self, Group};
+use super::last_resort;
 use super::page::Link;
 use crate::context::AppContext;
 use crate::editor::{SourceNotice, Subject};
@@ -109,6 +110,9 @@ fn buttons(cx: &AppContext, kind: Kind) -> Vec<Link> {
     });
     if kind == Kind::User && cx.cx.principal().is_admin() {
         buttons.push(Link::new("Import people", "/app/import/people"));
+    }
+    if kind == Kind::Policy && cx.cx.principal().is_admin() {
+        buttons.push(Link::new("Last resort", last_resort::PATH));
     }
     if kind == Kind::Schedule && !buttons.is_empty() {
         buttons.push(Link::new("Import a rota", "/app/import/rota"));

@@ -5,6 +5,7 @@ mod alert_sources;
 mod facts;
 mod findings;
 mod guide;
+mod last_resort;
 mod lists;
 mod objects;
 mod page;
@@ -12,5 +13,9 @@ mod page;
 use pd_api::routes::Routes;
 
 pub(crate) fn routes() -> Routes {
-    lists::routes().merge(objects::routes()).merge(alert_sources::routes()).merge(guide::routes())
+    lists::routes()
+        .merge(objects::routes())
+        .merge(alert_sources::routes())
+        .merge(guide::routes())
+        .merge(last_resort::routes())
 }

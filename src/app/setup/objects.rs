@@ -30,6 +30,7 @@ use crate::context::AppContext;
 use crate::editor::Subject;
 use crate::frame::ON_CALL;
 use crate::manual_page::on_call_now;
+use crate::me::send_test_page;
 use crate::row::Row;
 
 pub(super) fn routes() -> Routes {
@@ -39,6 +40,7 @@ pub(super) fn routes() -> Routes {
         .get("/app/schedules/{id}", Observe, schedule)
         .get("/app/teams/{id}", Observe, team)
         .get("/app/users/{id}", Observe, user)
+        .post("/app/users/{id}/test", Administer, test_user)
         .get("/app/maintenance_windows/{id}", Observe, window)
         .get("/app/team_channels/{id}", Observe, channel)
 }
@@ -181,7 +183,8 @@ async fn user(cx: AppContext, Path(id): Path<String>) -> ApiResult {
             "Offboard…",
             Subject::Object(Kind::User, Some(user.id.into())).path("delete", &[]),
         ));
-        page.action = Some(Link::new("Send invitation", format!("/app/invite/{}", user.id)));
+        page.actions.push(Link::new("Send invitation", format!("/app/invite/{}", user.id)));
+        page.actions.push(Link::new("Send test page", format!("/app/users/{}/test", user.id)));
     }
     page.add_fact("Job title", user.job_title.as_deref());
     page.add_fact("Description", user.description.as_deref());
@@ -193,6 +196,12 @@ async fn user(cx: AppContext, Path(id): Path<String>) -> ApiResult {
     page.add_links("Schedules", referrers(&view.state.schedules, user.id));
     page.add_links("Escalation policies", referrers(&view.state.policies, user.id));
     page.show()
+}
+
+async fn test_user(cx: AppContext, Path(id): Path<String>) -> ApiResult {
+    let user = cx.cx.object::<User>(&id)?;
+    let outcome = send_test_page(&cx, &user).await?;
+    Ok(cx.done(&Link::to(&*user).href, outcome))
 }
 
 async fn window(cx: AppContext, Path(id): Path<String>) -> ApiResult {

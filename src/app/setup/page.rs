@@ -24,8 +24,8 @@ pub(super) struct ObjectPage {
     pub(super) frame: Frame,
     pub(super) kind: String,
     pub(super) buttons: Vec<Link>,
-    /// A button that acts immediately.
-    pub(super) action: Option<Link>,
+    /// Buttons that act immediately.
+    pub(super) actions: Vec<Link>,
     source: SourceNotice,
     pub(super) facts: Facts,
     /// How to configure the tool that sends alerts or pings.
@@ -79,7 +79,7 @@ impl ObjectPage {
             frame: Frame { title, here, ..cx.frame(SETUP, "") },
             kind: capitalized(T::KIND.names().label),
             buttons: Vec::new(),
-            action: None,
+            actions: Vec::new(),
             source: SourceNotice::default(),
             facts,
             instructions: None,

@@ -40,7 +40,7 @@ fn offboarding_applies_only_the_plan_that_was_shown() {
     let bob = user_page(&office, ada, "bob");
     let plan = ada.follow(&bob, "Offboard");
     plan.shows(200, &["Shifts in primary", "carol instead of bob", "Membership in team store"]);
-    ada.press(&plan, "Update plan", &[("successor", "dann")]).shows(400, &["did you mean dan?"]);
+    ada.press(&plan, "Update plan", &[("successor", "carl")]).shows(400, &["did you mean carol?"]);
     let changed = ada.press(&plan, "Yes, offboard", &[("successor", "dan")]);
     changed.shows(409, &["Nothing was done", "dan instead of bob"]);
 
@@ -51,4 +51,23 @@ fn offboarding_applies_only_the_plan_that_was_shown() {
     office.wait_for_email("dan", "disk full");
     assert_contains_all(&office.run("pd oncall --schedule primary"), &["dan"]);
     assert!(!office.run("pd user list").contains("bob"));
+}
+
+#[test]
+fn findings_about_people_are_fixed_without_a_terminal() {
+    let office = office();
+    office.run("pd user invite erin@example.org --role responder");
+    pd_kit::rig::paging::user(&office.rig, "silent", &[]);
+    let ada = &mut admin(&office);
+    let findings = ada.open(&office.url("/app/check"));
+    assert!(!findings.shows(200, &["has not signed in", "The last resort"]).html.contains("<code>pd "));
+
+    let form = ada.follow(&findings, "Choose last resort");
+    ada.press(&form, "Save", &[("user", "silent")]).shows(400, &["No contact method can reach silent"]);
+    ada.press(&form, "Save", &[("user", "carol")]).shows(200, &["carol is now the last resort"]);
+    assert!(!ada.open(&office.url("/app/check")).text().contains("The last resort"));
+
+    let dan = user_page(&office, ada, "dan");
+    ada.press(&dan, "Send test page", &[]).shows(200, &["on its way: Email dan@example.org"]);
+    office.wait_for_email("dan", "Test");
 }
