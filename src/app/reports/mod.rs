@@ -2,12 +2,14 @@
 
 mod download;
 mod incidents;
+mod payroll;
 mod period;
 mod rankings;
 mod trends;
 
 use askama::Template;
 use axum::extract::Query;
+use http::StatusCode;
 use pd_api::html;
 use pd_api::rest::error::{ApiResult, Error};
 use pd_api::routes::Routes;
@@ -16,7 +18,7 @@ use pd_wire::endpoint::Call;
 use pd_wire::endpoints;
 use pd_wire::param::{SINCE, TEAM_IDS, TIME_ZONE, UNTIL};
 use pd_wire::rest::envelope::One;
-use pd_wire::rest::report::WorkingTimes;
+use pd_wire::rest::report::{PersonRow, Report};
 use serde::{Deserialize, Serialize};
 use strum::{AsRefStr, VariantArray};
 
@@ -24,6 +26,8 @@ use self::period::Period;
 use self::trends::Metric;
 use crate::context::AppContext;
 use crate::frame::{self, Frame, REPORTS, Tab, query};
+use crate::prose::Prose;
+use crate::sign_in::browser::render;
 use crate::team_switcher::TeamSwitcher;
 
 const PATH: &str = "/app/reports";
@@ -69,6 +73,8 @@ struct Params {
     /// `service` and `metric` narrow the list of incidents.
     service: String,
     metric: Metric,
+    /// The holidays in the people report, as typed.
+    holidays: String,
     format: String,
 }
 
@@ -101,10 +107,12 @@ struct ReportPage<'a> {
     switcher: TeamSwitcher,
     kinds: Vec<Tab>,
     /// The parameters that choosing another period keeps.
-    kept: &'a [(&'a str, &'a str)],
+    kept: [(&'a str, &'a str); 4],
     periods: Vec<Period>,
     selected: &'a str,
-    download: String,
+    /// The text in the holidays field, if this report has one.
+    holidays: Option<&'a str>,
+    problem: Option<Prose>,
     /// The rendered report.
     report: String,
 }
@@ -127,9 +135,21 @@ async fn show(cx: AppContext, Query(params): Query<Params>) -> ApiResult {
             respond(&cx, &filter, &list, &list.rows)
         }
         Kind::People => {
-            let call = endpoints::REPORT_PEOPLE.send(WorkingTimes::default()).with(TIME_ZONE, zone);
-            let One(report) = cx.call(filter.narrow(&cx, call)).await?;
-            respond(&cx, &filter, &rankings::people(&report), &report.rows)
+            match people_report(&cx, &filter).await {
+                Ok(report) => respond(
+                    &cx,
+                    &filter,
+                    &rankings::people(&cx, &report),
+                    &payroll::with_emails(&cx, &report.rows),
+                ),
+                // Keep the form, so that the holidays can be corrected.
+                Err(error) if error.status() == StatusCode::BAD_REQUEST && filter.params.format != "csv" => {
+                    let page =
+                        ReportPage { problem: Some(Prose::of_error(&error.text())), ..page(&cx, &filter) };
+                    Ok(render(error.status(), &page))
+                }
+                Err(error) => Err(error),
+            }
         }
         Kind::Services => {
             let One(report) = cx.call(filter.narrow(&cx, endpoints::REPORT_SERVICES.call())).await?;
@@ -152,6 +172,14 @@ async fn show(cx: AppContext, Query(params): Query<Params>) -> ApiResult {
     }
 }
 
+async fn people_report(cx: &AppContext, filter: &Filter) -> Result<Report<PersonRow>, Error> {
+    let (times, notes) = payroll::working_times(&filter.params.holidays, &filter.period)?;
+    let call = endpoints::REPORT_PEOPLE.send(times).with(TIME_ZONE, cx.reader.zone.name());
+    let One(mut report) = cx.call(filter.narrow(cx, call)).await?;
+    report.notes.extend(notes);
+    Ok(report)
+}
+
 #[derive(Serialize)]
 struct MissRow<'a> {
     at: &'a str,
@@ -164,6 +192,14 @@ fn respond(cx: &AppContext, filter: &Filter, report: &impl Template, rows: &[imp
     if params.format == "csv" {
         return download::csv(&format!("pd-{}-{}", params.of.label().to_lowercase(), period.key), rows);
     }
+    let report = html::render(report).map_err(Error::internal)?;
+    frame::show(&ReportPage { report, ..page(cx, filter) })
+}
+
+/// Returns the page without a report.
+fn page<'a>(cx: &AppContext, filter: &'a Filter) -> ReportPage<'a> {
+    let Filter { params, period } = filter;
+    let holidays = ("holidays", params.holidays.as_str());
     let kept = [
         ("of", params.of.as_ref()),
         ("team", &params.team),
@@ -175,15 +211,16 @@ fn respond(cx: &AppContext, filter: &Filter, report: &impl Template, rows: &[imp
         label: kind.label().to_owned(),
         is_current: *kind == params.of,
     };
-    let frame = cx.frame(REPORTS, &filter.link(&[("team", "")]));
-    frame::show(&ReportPage {
+    let frame = cx.frame(REPORTS, &filter.link(&[("team", ""), holidays]));
+    ReportPage {
         switcher: cx.team_switcher(&frame),
         frame,
         kinds: Kind::VARIANTS.iter().map(tab).collect(),
-        kept: &kept,
+        kept,
         periods: period.choices(cx.reader.zone.civil(cx.now).date()),
         selected: &period.key,
-        download: filter.link(&kept) + "&format=csv",
-        report: html::render(report).map_err(Error::internal)?,
-    })
+        holidays: (params.of == Kind::People).then_some(&params.holidays),
+        problem: None,
+        report: String::new(),
+    }
 }

@@ -72,37 +72,47 @@ impl Chart {
     }
 }
 
-pub(super) fn people(report: &Report<PersonRow>) -> Figures {
-    const TIMES: &[&str] = &["daytime", "nights", "weekends"];
-    // The report has one row per user and month, so sum each user's rows. The request specified no holidays, so
-    // there are no holiday figures to add.
-    let mut sums: BTreeMap<(&str, &str), [[f64; 3]; 2]> = BTreeMap::new();
-    for row in &report.rows {
-        let night = row.night_interruptions as f64;
-        let weekend = row.weekend_interruptions as f64;
-        let figures = [
-            row.interruptions as f64 - night - weekend,
-            night,
-            weekend,
-            row.day_hours,
-            row.night_hours,
-            row.weekend_hours,
-        ];
-        let sums = sums.entry((&row.user, &row.id)).or_default().as_flattened_mut();
-        sums.iter_mut().zip(figures).for_each(|(sum, figure)| *sum += figure);
-    }
-    let chart = |title, metric: usize, unit: &str| {
-        let rows = sums.iter().filter(|(_, sums)| sums[metric] != [0.0; 3]).map(|((name, _), sums)| {
-            let [day, night, weekend] = sums[metric];
-            let figures = format!(
-                "{:.0}{unit} in total ({night:.0} at night, {weekend:.0} on weekends)",
-                day + night + weekend
-            );
-            Bar { label: (*name).to_owned(), figures, sizes: sums[metric].to_vec(), link: None }
+pub(super) fn people(cx: &AppContext, report: &Report<PersonRow>) -> Figures {
+    const TIMES: &[&str] = &["daytime", "nights", "weekends", "holidays"];
+    let chart = |title, unit: &str, figures_in: fn(&PersonRow) -> [f64; 4]| {
+        // The report has one row per user and month, so sum each user's rows.
+        let mut sums: BTreeMap<(&str, &str), [f64; 4]> = BTreeMap::new();
+        for row in &report.rows {
+            let user_sums = sums.entry((&row.user, &row.id)).or_default();
+            for (sum, figure) in user_sums.iter_mut().zip(figures_in(row)) {
+                *sum += figure;
+            }
+        }
+        let rows = sums.into_iter().filter(|(_, sums)| *sums != [0.0; 4]).map(|((name, id), sums)| {
+            let [_, night, weekend, holiday] = sums;
+            let total: f64 = sums.iter().sum();
+            let on_holidays =
+                if holiday > 0.0 { format!(", {holiday:.0} on holidays") } else { String::new() };
+            Bar {
+                label: cx.person_in_response(Some(id), name),
+                figures: format!(
+                    "{total:.0}{unit} in total ({night:.0} at night, {weekend:.0} on weekends{on_holidays})"
+                ),
+                sizes: sums.to_vec(),
+                link: None,
+            }
         });
         Chart::new(title, "Person", TIMES, rows)
     };
-    let charts = [chart("Interruptions", 0, ""), chart("Hours on call", 1, " h")];
+    let charts = [
+        chart("Interruptions", "", |row| {
+            let PersonRow {
+                night_interruptions: night,
+                weekend_interruptions: weekend,
+                holiday_interruptions: holiday,
+                ..
+            } = *row;
+            [row.interruptions - night - weekend - holiday, night, weekend, holiday].map(|count| count as f64)
+        }),
+        chart("Hours on call", " h", |row| {
+            [row.day_hours, row.night_hours, row.weekend_hours, row.holiday_hours]
+        }),
+    ];
     Figures {
         charts: charts.into_iter().flatten().collect(),
         notes: report.notes.clone(),

@@ -1,5 +1,7 @@
 //! The calendar, major incidents, the team switcher, and links that lead through sign-in.
 
+use std::collections::BTreeMap;
+
 use pd_kit::office::{assert_contains_all, link, office, office_at, signed_in, status};
 use pd_kit::rig::browser::Browser;
 
@@ -100,6 +102,26 @@ fn team_switcher_limits_lists_but_not_the_users_own_pages() {
     bob.open(&office.url("/app/services")).shows(200, &["No services"]);
     bob.open(&office.url("/app/")).shows(200, &["disk full"]);
     bob.press(&limited, "All teams", &[]).shows(200, &["disk full"]);
+}
+
+#[test]
+fn payroll_download_has_emails_and_each_sites_holidays() {
+    let office = office_at(Some("2041-01-01T12:00:00Z"));
+    office.run("pd user set dan --zone America/New_York");
+    office.go_to("2041-01-05T12:00:00Z");
+    let bob = &mut signed_in(&office, "bob");
+    let report = bob.open(&office.url("/app/reports?of=people&period=2041-01"));
+    let rejected = bob.press(&report, "Show", &[("holidays", "02/01/2041")]);
+    assert_contains_all(&rejected.shows(400, &["is not a date"]).html, &["value=\"02/01/2041\""]);
+    bob.press(&report, "Show", &[("holidays", "2041-01-02, 2040-01-03")])
+        .shows(200, &["24 on holidays", "2040-01-03 is outside this period"]);
+
+    let download =
+        bob.press(&report, "Download CSV", &[("holidays", "2041-01-02 America/New_York = 2041-01-03")]);
+    let mut reader = csv::Reader::from_reader(download.html.as_bytes());
+    let rows = reader.deserialize::<BTreeMap<String, String>>().map(Result::unwrap);
+    let hours = Vec::from_iter(rows.map(|row| format!("{} {}", row["email"], row["holiday_hours"])));
+    assert_eq!(hours, ["bob@example.org 24.0", "dan@example.org 48.0"]);
 }
 
 #[test]

@@ -197,7 +197,7 @@ fn noisy_alert_leads_to_a_rule_that_holds_the_next_one() {
     let trends = bob.open(&office.url("/app/reports"));
     let noisy = bob.follow(trends.shows(200, &["1 ▲ up from 0", "By team"]), "Noisy incidents");
     assert_contains_all(
-        &bob.follow(noisy.shows(200, &["#1 =disk"]), "Download CSV").html,
+        &bob.press(noisy.shows(200, &["#1 =disk"]), "Download CSV", &[]).html,
         &[",'=disk 91% full,shop,1,"],
     );
     let noise = bob.follow(&trends, "Noise");
