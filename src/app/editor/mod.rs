@@ -66,7 +66,7 @@ pub(crate) fn routes() -> Routes {
 struct Editor {
     cx: AppContext,
     subject: Subject,
-    /// The subject as it is now, or the starting point for a new one.
+    /// The subject as it is now, or the starting point for a new one. It is null if the subject is gone.
     object: Value,
     /// The form for `object`.
     stored: Row,
@@ -107,7 +107,11 @@ struct Preview {
 }
 
 async fn show(cx: AppContext, Path(collection): Path<String>) -> ApiResult {
-    Editor::open(cx, &collection)?.show(None).await
+    let editor = Editor::open(cx, &collection)?;
+    if editor.object.is_null() {
+        return Err(editor.subject.gone());
+    }
+    editor.show(None).await
 }
 
 async fn submit(cx: AppContext, Path(collection): Path<String>, body: String) -> ApiResult {
@@ -116,6 +120,12 @@ async fn submit(cx: AppContext, Path(collection): Path<String>, body: String) ->
     editor.typed = submission.read(&editor.subject.fields())?;
     editor.version = submission.get("version").to_owned();
     editor.secret_version = submission.get("secret_version").to_owned();
+    if editor.object.is_null() {
+        let noun = editor.subject.form().noun;
+        let text =
+            format!("someone else has deleted or renamed this {noun}. Copy what you need from this form");
+        return editor.reject(StatusCode::CONFLICT, vec![Problem::new("", text)]).await;
+    }
     match submission.get("op").split_once(':').unwrap_or_default() {
         ("review", _) => editor.review_or_save(None).await,
         ("save", digest) => editor.review_or_save(Some(digest)).await,
@@ -131,7 +141,7 @@ impl Editor {
         // The form keeps the zone that it was opened in, even if the user changes theirs before saving.
         cx.use_requested_zone()?;
         let subject = Subject::requested(&cx, collection)?;
-        let object = subject.load(&cx, &cx.cx.state)?;
+        let object = subject.find(&cx, &cx.cx.state)?.unwrap_or_default();
         let stored = Row::of(&cx, &subject.fields(), &object);
         Ok(Self {
             typed: stored.clone(),
@@ -302,7 +312,8 @@ impl Editor {
     }
 
     async fn show(mut self, review: Option<(PlanView, String)>) -> ApiResult {
-        let is_schedule = matches!(self.subject, Subject::Object(Kind::Schedule, _));
+        let exists = !self.object.is_null();
+        let is_schedule = exists && matches!(self.subject, Subject::Object(Kind::Schedule, _));
         let (widgets, suggestions) =
             Renderer::render(&self.cx, &self.typed, &self.problems, self.focus.take());
         let [team, guide] =
@@ -311,8 +322,8 @@ impl Editor {
             frame: Frame { title: self.title()?, ..self.cx.frame(SETUP, "") },
             intro: self.subject.form().intro,
             action: self.subject.path("edit", &[team, guide, ("zone", self.cx.reader.zone.name())]),
-            cancel: self.next_page(&self.subject),
-            delete: (!self.subject.is_new()).then(|| self.subject.path("delete", &[])),
+            cancel: if exists { self.next_page(&self.subject) } else { self.subject.list_page() },
+            delete: (exists && !self.subject.is_new()).then(|| self.subject.path("delete", &[])),
             version: self.version.clone(),
             secret_version: self.secret_version.clone(),
             source: SourceNotice::new(&self.cx, &self.subject),

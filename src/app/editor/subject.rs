@@ -163,8 +163,16 @@ impl Subject {
         secret.map(|sealed| sha256_hex(&sealed.fingerprint)).unwrap_or_default()
     }
 
-    /// Returns the subject in the shape of its form.
     pub(super) fn load(&self, cx: &AppContext, state: &State) -> Result<Value, Error> {
+        self.find(cx, state)?.ok_or_else(|| self.gone())
+    }
+
+    pub(super) fn gone(&self) -> Error {
+        Error::not_found(format!("this {} no longer exists", self.form().noun))
+    }
+
+    /// Returns the subject in the shape of its form, unless it no longer exists.
+    pub(super) fn find(&self, cx: &AppContext, state: &State) -> Result<Option<Value>, Error> {
         let form = self.form();
         let found = match self {
             Self::Object(_, Some(_)) => Some(self.container(cx, state)?).filter(Value::is_object),
@@ -180,10 +188,9 @@ impl Subject {
             }
             _ => Some((form.blank)(cx)),
         };
-        let mut object =
-            found.ok_or_else(|| Error::not_found(format!("this {} no longer exists", form.noun)))?;
+        let Some(mut object) = found else { return Ok(None) };
         (form.from_file)(cx, &mut object);
-        Ok(object)
+        Ok(Some(object))
     }
 
     /// Builds the edit that stores `object`, which has the shape that it has in a file.

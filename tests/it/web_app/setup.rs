@@ -154,6 +154,20 @@ fn simultaneous_edits_are_merged_or_reported() {
 }
 
 #[test]
+fn form_keeps_what_was_typed_if_someone_renamed_its_rule() {
+    let office = office();
+    office.run("pd rule add quiet --service shop --priority P4");
+    let bob = &mut signed_in(&office, "bob");
+    let shop = object_page(&office, bob, "services", "shop");
+    let rule = bob.follow(&shop, "quiet");
+    let reviewed = bob.press(&rule, "Review changes", &[("when", "source == 'db'")]);
+    save(&mut signed_in(&office, "carol"), &rule, &[("name", "calm")]);
+    let before = office.run("pd export");
+    bob.press(&reviewed, "Save", &[]).shows(409, &["deleted or renamed this event rule", "source == 'db'"]);
+    assert_eq!(office.run("pd export"), before);
+}
+
+#[test]
 fn forms_follow_team_roles() {
     let office = office();
     office.run("pd user create mia@example.org --role manager; pd user set bob --role responder; pd team set store --default-role observer --yes");
