@@ -299,3 +299,14 @@ fn timeline_folds_consecutive_alert_entries() {
     tui.assert_shows("Notified ann by email");
     tui.press("xG").assert_shows("Alert added: web-49");
 }
+
+#[test]
+fn timeline_folds_a_run_of_merges() {
+    let mut tui = storm(80, 24);
+    tui.send(Message::Timeline { number: 1, result: Ok(sample_timeline(1)) });
+    for source in 10..210 {
+        tui.change(event("log_entry", &entry(1, source, "merge", &format!("Merged #{source}"), 60)));
+    }
+    tui.assert_shows("and 199 similar entries until 12:00");
+    tui.assert_shows("Notified ann by email");
+}

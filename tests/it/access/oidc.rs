@@ -182,6 +182,29 @@ fn invalid_id_token_is_rejected_with_reason() {
 }
 
 #[test]
+fn link_arrives_at_its_destination_after_a_failed_sso_attempt() {
+    let company = Company::new("", "");
+    let destination = company.office.url("/app/incidents?q=db.example,disk");
+    let fail = |browser: &mut Browser| {
+        let claims = bob(&json!({"sub": "2", "email": "eve@example.org"}));
+        company.provider.set_account(Account { claims, ..Account::default() });
+        let sign_in = browser.open(&destination);
+        browser.follow(&sign_in, "Sign in with Work").shows(403, &["Sign-in failed"]).clone()
+    };
+
+    let browser = &mut Browser::default();
+    let failure = fail(browser);
+    company.provider.set_account(Account { claims: bob(&json!({})), ..Account::default() });
+    assert_eq!(browser.follow(&failure, "Sign in with Work").url.as_str(), destination);
+
+    let browser = &mut Browser::default();
+    let failure = fail(browser);
+    let code = company.office.run("pd user login bob --jq .code");
+    let fields = [("email", "bob@example.org"), ("code", code.trim())];
+    assert_eq!(browser.press(&failure, "Sign in", &fields).url.as_str(), destination);
+}
+
+#[test]
 fn identity_provider_outage_does_not_lock_users_out() {
     let mut company = Company::new("", "");
     let mut browser = Browser::default();

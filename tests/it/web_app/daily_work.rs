@@ -151,12 +151,17 @@ fn rejected_address_comes_back_in_its_form() {
 }
 
 #[test]
-fn postmortem_names_only_the_first_merged_incidents() {
+fn merged_incidents_are_folded_in_the_postmortem_the_list_and_the_cli() {
     let office = office();
-    office.run("for n in $(seq 13); do pd trigger \"alert $n\" --service shop; done");
+    office.run("for n in $(seq 59); do pd trigger \"alert $n\" --service shop; done");
     office.trigger("shop", "last alert");
     let bob = &mut signed_in(&office, "bob");
     let incident = bob.open(&office.url("/app/incidents/1"));
-    bob.press(&incident, "Merge into", &[("text", "2-14")]);
-    assert_contains_all(&office.run("pd postmortem 1"), &["13 incidents merged", "11 and 3 more"]);
+    bob.press(&incident, "Merge into", &[("text", "2-60")]);
+    assert_contains_all(&office.run("pd postmortem 1"), &["59 incidents merged", "11 and 49 more"]);
+    office.run("pd resolve 1");
+    let resolved = bob.open(&office.url("/app/incidents?status=resolved"));
+    assert_eq!(resolved.shows(200, &["#1 60 alerts"]).html.matches("data-row").count(), 1);
+    let shown = office.run("pd show 1");
+    assert_eq!(shown.to_lowercase().matches("merged").count(), 1, "{shown}");
 }
