@@ -3,6 +3,7 @@
 mod app;
 mod app_incidents;
 mod daily_work;
+mod escaping;
 mod html_urls;
 mod people;
 mod setup;

@@ -23,7 +23,55 @@ pub struct Page {
     pub html: String,
 }
 
+/// What one button of a form would send.
+#[derive(Clone, Debug)]
+pub struct Submission {
+    pub label: String,
+    pub is_post: bool,
+    pub target: Url,
+    /// The button's own name and value, if it has them.
+    pub button: Option<(String, String)>,
+    pub fields: BTreeMap<String, String>,
+    /// The names of the fields that take any text.
+    pub free_text: Vec<String>,
+    origin: String,
+}
+
 impl Page {
+    pub fn links(&self) -> Vec<Url> {
+        tags(&self.html, "a").filter_map(|link| self.url.join(&attribute(link, "href")?).ok()).collect()
+    }
+
+    /// Returns a submission for each button of each form.
+    pub fn submissions(&self) -> Vec<Submission> {
+        let mut submissions = Vec::new();
+        for form in self.html.split("<form").skip(1).map(|form| form.split("</form>").next().unwrap()) {
+            let is_plain = |input: &&str| {
+                attribute(input, "list").is_none()
+                    && attribute(input, "type").is_none_or(|kind| kind == "search")
+            };
+            let free_text = tags(form, "input").filter(is_plain).chain(tags(form, "textarea"));
+            let free_text = Vec::from_iter(free_text.filter_map(|input| attribute(input, "name")));
+            let initial = initial_values(form);
+            for tag in tags(form, "button") {
+                let button =
+                    attribute(tag, "name").map(|name| (name, attribute(tag, "value").unwrap_or_default()));
+                let mut fields = initial.clone();
+                fields.extend(button.clone());
+                submissions.push(Submission {
+                    label: tag.split_once('>').unwrap().1.to_owned(),
+                    is_post: attribute(form, "method").is_some(),
+                    target: self.url.join(&attribute(form, "action").unwrap_or_default()).unwrap(),
+                    button,
+                    fields,
+                    free_text: free_text.clone(),
+                    origin: self.url.origin().ascii_serialization(),
+                });
+            }
+        }
+        submissions
+    }
+
     /// Asserts that the page has this status and that its text contains all of `parts`.
     #[track_caller]
     pub fn shows(&self, status: u16, parts: &[&str]) -> &Self {
@@ -63,25 +111,23 @@ impl Browser {
     /// Fills in the named fields, and presses the first button whose label starts with `label`.
     #[track_caller]
     pub fn press(&mut self, page: &Page, label: &str, typed: &[(&str, &str)]) -> Page {
-        let mut forms = page.html.split("<form").skip(1).map(|form| form.split("</form>").next().unwrap());
-        let found = forms.find_map(|form| Some((form, element(form, "button", label)?)));
-        let (form, button) = found.unwrap_or_else(|| panic!("no button {label}: {}", page.text()));
-        let mut fields = initial_values(form);
-        fields.extend(
-            attribute(button, "name").map(|name| (name, attribute(button, "value").unwrap_or_default())),
-        );
+        let found = page.submissions().into_iter().find(|submission| submission.label.starts_with(label));
+        let mut submission = found.unwrap_or_else(|| panic!("no button {label}: {}", page.text()));
         for (name, text) in typed {
-            assert!(
-                fields.insert((*name).to_owned(), (*text).to_owned()).is_some(),
-                "the form has no field {name}: {form}"
-            );
+            let old = submission.fields.insert((*name).to_owned(), (*text).to_owned());
+            assert!(old.is_some(), "the form has no field {name}: {:?}", submission.fields);
         }
-        let target = page.url.join(&attribute(form, "action").unwrap_or_default()).unwrap();
+        self.submit(submission)
+    }
+
+    pub fn submit(&mut self, submission: Submission) -> Page {
+        let Submission { is_post, target, fields, origin, .. } = submission;
         let body = form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish();
-        if attribute(form, "method").is_none() {
-            return self.load(target.join(&format!("?{body}")).unwrap(), None);
+        if is_post {
+            self.load(target, Some((origin, body)))
+        } else {
+            self.load(target.join(&format!("?{body}")).unwrap(), None)
         }
-        self.load(target, Some((page.url.origin().ascii_serialization(), body)))
     }
 
     /// Loads a URL, following redirects. To submit a form, set `form` to the origin of the form's page and the
