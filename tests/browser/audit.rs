@@ -29,7 +29,10 @@ fn emulate(browser: &mut Chromium, (width, height): (u32, u32), scheme: &str) {
 pub(crate) fn findings(browser: &mut Chromium, name: &str) -> Vec<String> {
     let mut findings = Vec::new();
     browser.evaluate(&format!("{}; 0", *AXE));
-    for (size, scheme) in [(DESKTOP, "light"), (PHONE, "dark")] {
+    // An audit takes seconds, so it covers every combination only in a run that also saves screenshots.
+    let all = [(DESKTOP, "dark"), (PHONE, "light"), (DESKTOP, "light"), (PHONE, "dark")];
+    let variants = if std::env::var_os("PD_TEST_SCREENSHOTS").is_some() { &all[..] } else { &all[2..] };
+    for &(size, scheme) in variants {
         emulate(browser, size, scheme);
         if browser.evaluate("document.documentElement.scrollWidth > innerWidth") == true {
             findings.push(format!("{name} is wider than {}", size.0));
@@ -38,7 +41,7 @@ pub(crate) fn findings(browser: &mut Chromium, name: &str) -> Vec<String> {
             "axe.run({preload: false}).then(({violations}) => violations.map(({id, nodes}) => id + nodes[0].html).join())",
         );
         if violations != "" {
-            findings.push(format!("{name} at {}: {violations}", size.0));
+            findings.push(format!("{name} at {} ({scheme}): {violations}", size.0));
         }
     }
     findings

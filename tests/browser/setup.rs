@@ -171,12 +171,18 @@ fn setup_screens_pass_accessibility_layout_and_escaping_checks() {
         findings.extend(audit::findings(browser, name));
     };
     // Each path is followed by the links that lead from it to further screens, and their names.
-    let tours: [(&str, &[(&str, &str)]); 13] = [
+    let tours: [(&str, &[(&str, &str)]); 16] = [
         ("start", &[]),
         ("import/rota", &[]),
         ("incidents/declare", &[]),
         ("check", &[]),
+        ("reports", &[("[href*='of=people']", "report-people")]),
         ("reports", &[]),
+        ("last_resort", &[]),
+        (
+            "users?q=Guadalupe",
+            &[("h2 a", "user"), (".toolbar a", "user-form"), (".submit .problem", "offboard")],
+        ),
         ("teams", &[("h2 a", "team"), (".toolbar a", "team-form"), (".submit .problem", "delete")]),
         ("policies", &[("[aria-label^=Edit]", "policy-form")]),
         (
