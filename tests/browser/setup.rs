@@ -171,12 +171,20 @@ fn setup_screens_pass_accessibility_layout_and_escaping_checks() {
         findings.extend(audit::findings(browser, name));
     };
     // Each path is followed by the links that lead from it to further screens, and their names.
-    let tours: [(&str, &[(&str, &str)]); 16] = [
+    let tours: [(&str, &[(&str, &str)]); 17] = [
         ("start", &[]),
         ("import/rota", &[]),
         ("incidents/declare", &[]),
         ("check", &[]),
-        ("reports", &[("[href*='of=people']", "report-people")]),
+        (
+            "reports",
+            &[
+                ("[href*='of=people']", "report-people"),
+                ("[href*='of=incidents']", "report-incidents"),
+                (".tabs [href*='of=noise']", "report-noise"),
+            ],
+        ),
+        ("services", &[]),
         ("reports", &[]),
         ("last_resort", &[]),
         (
@@ -217,6 +225,15 @@ fn setup_screens_pass_accessibility_layout_and_escaping_checks() {
     }
     submit(browser, "Preview swap", "On call after the swap");
     check(browser, "swap");
+    browser.press("Back");
+    browser.fill("user", "person1@example.org");
+    browser.press("Preview override");
+    browser.see("Replaces bob");
+    check(browser, "override");
+    browser.open(&office.url("/app/import/people"));
+    choose_file(browser, "Email,Name,Team\nnew@example.org,Wolfeschlegelsteinhausenbergerdorff,store");
+    submit(browser, "Review import", "Create user new@example.org");
+    check(browser, "import-people");
     for (list, field, value) in [("services", "auto_pause", "soon"), ("schedules", "layers.0.turn", "1d")] {
         browser.open(&office.url(&format!("/app/{list}")));
         follow(browser, "[aria-label^=Edit]");

@@ -104,19 +104,14 @@ fn fix(cx: &AppContext, finding: &Finding) -> Option<Link> {
     if finding.kind == "global_rule_silences_teams" {
         return Some(Link::new("Open rules", "/app/event_rules"));
     }
-    if finding.kind.starts_with("last_resort")
-        && cx.cx.principal().is_admin()
-        && !is_about_reader(cx, finding)
-    {
+    if finding.kind.starts_with("last_resort") && cx.cx.principal().is_admin() {
         return Some(Link::new("Choose last resort", last_resort::PATH));
     }
     let id: ObjectId = finding.subject.as_ref()?.id.parse().ok()?;
     let kind = *Kind::ALL.iter().find(|kind| cx.cx.state.object(**kind, id).is_some())?;
     let page = format!("/app/{}/{id}", kind.names().plural);
     let form = match kind {
-        Kind::User if is_about_reader(cx, finding) => {
-            Some(Link::new("Open your contact methods", PROFILE_PAGE))
-        }
+        Kind::User if id == cx.user.id.into() => Some(Link::new("Open your contact methods", PROFILE_PAGE)),
         Kind::Schedule => {
             let date =
                 finding.spans.first().and_then(|span| span.start.split('T').next()).unwrap_or_default();
@@ -133,10 +128,6 @@ fn fix(cx: &AppContext, finding: &Finding) -> Option<Link> {
         _ => return None,
     };
     form.or_else(|| Some(Link::new("Open", page)))
-}
-
-fn is_about_reader(cx: &AppContext, finding: &Finding) -> bool {
-    finding.subject.as_ref().is_some_and(|subject| subject.id == cx.user.id.as_str())
 }
 
 #[cfg(test)]
