@@ -6,7 +6,7 @@ use pd_api::on_call::contact_methods;
 use pd_api::rest::error::{ApiResult, Error};
 use pd_domain::command::Operation;
 use pd_domain::id::ContactMethodId;
-use pd_domain::user::{Channel, ContactMethod, User};
+use pd_domain::user::{Channel, ContactMethod, Urgency, User};
 use pd_wire::endpoints;
 use pd_wire::rest::contact_method::{ContactMethodUpdate, Verification};
 use pd_wire::rest::envelope::One;
@@ -71,8 +71,17 @@ pub(crate) async fn add_method(mut cx: AppContext, Form(form): Form<Fields>) -> 
     if added.is_empty() {
         return Err(Error::invalid("this server has no provider for that type of contact method"));
     }
+    // Email wakes nobody, so it is the only type that gets low-urgency incidents without being asked to.
+    let fills_low_urgency = form.channel == Channel::Email.name()
+        && cx.cx.view()?.paged_recipients([cx.user.id], Urgency::Low).is_empty();
+    if fills_low_urgency {
+        cx.create_rule(added[0].clone(), Some(incident::Urgency::Low), 0).await?;
+    }
     cx.reload();
     let mut outcome = method_added(&method_names(&cx, &cx.user, cx.methods_with_ids(&added)));
+    if fills_low_urgency {
+        outcome = outcome.and("It also gets low-urgency incidents, which could not reach you.");
+    }
     if let Some(warning) = warning {
         outcome = outcome.warn(&format!("{warning}."));
     }

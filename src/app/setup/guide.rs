@@ -106,16 +106,20 @@ fn contact_step(cx: &AppContext) -> Step {
     let mut methods = rules.filter_map(|rule| cx.user.contact_method(rule.contact_method));
     let is_done =
         methods.any(|method| method.channel != Channel::Console && usable.contains(&method.channel));
-    let text = if usable.contains(&Channel::Email) {
+    let mut text = if usable.contains(&Channel::Email) {
         "Add a phone, an app or an email address."
     } else {
         "Push and ntfy work without a provider. This server cannot send email until its operator configures SMTP."
-    };
+    }
+    .to_owned();
+    if cx.reader.zone.name() == "UTC" {
+        text += " Set your time zone there too, or new schedules and invitations start in UTC.";
+    }
     Step {
         is_done,
         ..Step::new(
             "Choose how you are paged",
-            text,
+            &text,
             Vec::new(),
             [Link::new("Add contact method", PROFILE_PAGE)],
         )
@@ -203,7 +207,7 @@ fn test_step(cx: &AppContext, service: Option<&Service>) -> Step {
     step
 }
 
-/// A test has succeeded once someone who was sent the page has acknowledged it.
+/// A test has succeeded once someone whom the policy paged has acknowledged it.
 fn test_result(cx: &AppContext, incident: &Incident) -> (bool, String) {
     let mut sent = Vec::new();
     let mut result = if incident.has_reached_nobody() || !incident.is_open() {
@@ -212,7 +216,7 @@ fn test_result(cx: &AppContext, incident: &Incident) -> (bool, String) {
         "No page has been sent to a phone or inbox yet."
     }
     .to_owned();
-    let name = |user| cx.cx.state.user_name(user).cloned().unwrap_or_default();
+    let mut skipped_level = String::new();
     for entry in &incident.timeline {
         match (&entry.what, entry.agent.user()) {
             (LogEntryKind::Notified { user, channel, outcome: NotifyOutcome::Sent { .. }, .. }, _)
@@ -221,18 +225,32 @@ fn test_result(cx: &AppContext, incident: &Incident) -> (bool, String) {
                 sent.push(*user);
                 result = format!(
                     "Sent to {} ({}), who has not acknowledged it.",
-                    name(*user),
+                    cx.person(*user),
                     channel.spec().label
                 );
             }
+            (LogEntryKind::FallbackPaged { user }, _) => {
+                let text = format!(
+                    "✕ The team was not reached, so the page went to the last resort, {}. Check that someone is \
+                     on call now, and send another.",
+                    cx.person(*user)
+                );
+                return (false, text);
+            }
+            (LogEntryKind::NobodyReached { level: level @ 1.., .. }, _) if skipped_level.is_empty() => {
+                skipped_level = format!("△ Level {level} reached nobody. ");
+            }
             (LogEntryKind::Acknowledged, Some(user)) if sent.contains(&user) => {
                 let reminder = if incident.is_open() { " You can resolve the incident now." } else { "" };
-                return (true, format!("{} was paged and acknowledged it.{reminder}", name(user)));
+                return (
+                    true,
+                    format!("{skipped_level}{} was paged and acknowledged it.{reminder}", cx.person(user)),
+                );
             }
             _ => {}
         }
     }
-    (false, result)
+    (false, skipped_level + &result)
 }
 
 async fn send_test(cx: AppContext) -> ApiResult {

@@ -3,6 +3,7 @@
 use pd_kit::office::{Office, assert_contains_all, office, signed_in};
 use pd_kit::rig::browser::{Browser, Page};
 use pd_kit::rig::http::Connection;
+use serde_json::json;
 
 /// Objects with settings that the forms show less precisely, or not at all.
 const DETAILED: &str = r#"
@@ -270,4 +271,34 @@ fn integration_keeps_its_type_and_another_users_new_secret() {
     save(&mut signed_in(&office, "carol"), &form, &[("secret", "the second long secret")])
         .shows(200, &["Saved"]);
     bob.press(&reviewed, "Save", &[]).shows(409, &["Signing secret: someone else changed it"]);
+}
+
+#[test]
+fn guide_does_not_count_a_test_page_that_reached_only_the_last_resort() {
+    let office = office();
+    office.run("pd user last-resort bob; pd team create search dan");
+    office.rig.apply(&json!({
+        "schedules": [{"name": "empty", "time_zone": "UTC", "teams": ["search"], "layers": []}],
+        "escalation_policies": [{"name": "search", "teams": ["search"], "levels": [{"delay": "10m", "targets": [{"schedule": "empty"}]}]}],
+        "services": [{"name": "search", "escalation_policy": "search"}],
+    }));
+    let bob = &mut signed_in(&office, "bob");
+    let guide = bob.open(&office.url("/app/start"));
+    bob.press(&guide, "Send test page", &[]);
+    office.wait_for_email("bob", "Test page");
+    office.rig.wait_until_idle();
+    let incident = bob.open(&office.url("/app/incidents/1"));
+    bob.press(&incident, "Acknowledge", &[]).shows(200, &["Acknowledged"]);
+    let guide = bob.open(&office.url("/app/start"));
+    assert!(!guide.shows(200, &["went to the last resort, bob"]).text().contains("Send a test page ✓ Done"));
+}
+
+#[test]
+fn first_users_email_address_clears_the_findings_about_them() {
+    let office = Office::open("");
+    let ann = &mut signed_in(&office, "ann");
+    let profile = ann.open(&office.url("/app/me"));
+    ann.press(&profile, "Add method", &[("channel", "email"), ("address", "ann@example.org")])
+        .shows(200, &["also gets low-urgency incidents"]);
+    ann.open(&office.url("/app/check")).shows(200, &["Every policy reaches someone"]);
 }
