@@ -48,7 +48,7 @@ pub(crate) enum Act {
     Rename,
     Lead,
     Bridge,
-    /// Merges the selected incidents into the oldest of them.
+    /// Merges the selected incidents into the most important of them.
     Merge,
     /// Merges other incidents into the current one. The user enters their numbers.
     MergeHere,

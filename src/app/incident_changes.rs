@@ -5,6 +5,7 @@ use std::sync::Arc;
 use pd_api::rest::error::Error;
 use pd_base::kind::Kind;
 use pd_base::text::count_of;
+use pd_base::triage::DEFAULT_PRIORITY;
 use pd_base::triage::{Phase, including_p1};
 use pd_domain::id::{IncidentNumber, UserId};
 use pd_domain::incident::LogEntryKind;
@@ -48,7 +49,11 @@ pub(crate) async fn perform(cx: &mut AppContext, form: &Form) -> Result<Outcome,
         Act::Rename => change.rename().await,
         Act::Lead => change.set_lead().await,
         Act::Bridge => change.set_bridge().await,
-        Act::Merge => change.merge(&form.numbers[1..]).await,
+        Act::Merge => {
+            change.number = merge_target(&change.before, &form.numbers);
+            let sources = form.numbers.iter().copied().filter(|number| *number != change.number);
+            change.merge(&Vec::from_iter(sources)).await
+        }
         Act::MergeHere => {
             let sources = parse_merged(&change.before, form, change.number)?;
             change.merge(&sources).await
@@ -63,6 +68,18 @@ pub(crate) async fn perform(cx: &mut AppContext, form: &Form) -> Result<Outcome,
         Act::Unsubscribe => change.unsubscribe().await,
         Act::Rate => change.rate().await,
     }
+}
+
+/// Chooses the selected incident that keeps its title and timeline. A declared major incident must not disappear into
+/// an older alert.
+fn merge_target(state: &State, selected: &[u64]) -> u64 {
+    let rank = |number: &u64| {
+        let incident = state.incidents.get(&IncidentNumber::new(*number));
+        let priority = incident.and_then(|incident| state.priority_level(incident.priority));
+        let has_lead = incident.is_some_and(|incident| incident.lead.is_some());
+        (priority.unwrap_or(DEFAULT_PRIORITY), !has_lead, *number)
+    };
+    selected.iter().copied().min_by_key(rank).unwrap_or_default()
 }
 
 struct Change<'a> {

@@ -170,7 +170,7 @@ fn every_incident_button_performs_its_action() {
     carol.press(now.shows(200, &["bob requested your help: you know disks"]), "Accept", &[]);
     bob.open(&url).shows(200, &["Responderscarol"]);
     let list = bob.open(&office.url("/app/incidents"));
-    bob.press(&list, "Merge into oldest", &[("n", "2,1")]).shows(200, &["Merged", "2 alerts"]);
+    bob.press(&list, "Merge into highest priority", &[("n", "2,1")]).shows(200, &["Merged", "2 alerts"]);
     assert!(!bob.open(&office.url("/app/incidents?status=resolved")).text().contains("queue grows"));
     bob.open(&office.url("/app/incidents?status=resolved&q=queue")).shows(200, &["queue grows"]);
 }

@@ -91,6 +91,19 @@ fn one_form_declares_a_major_incident_and_a_range_merges_into_it() {
 }
 
 #[test]
+fn bulk_merge_keeps_the_major_incident() {
+    let office = office();
+    for title in ["old warning", "database down", "new warning"] {
+        office.trigger("shop", title);
+    }
+    let bob = &mut signed_in(&office, "bob");
+    let form = bob.open(&office.url("/app/incidents/declare?n=2"));
+    bob.press(&form, "Declare", &[]);
+    let list = bob.open(&office.url("/app/incidents"));
+    bob.press(&list, "Merge into", &[("n", "1,2,3")]).shows(200, &["Merged #1, #3 into P1 #2"]);
+}
+
+#[test]
 fn team_switcher_limits_lists_but_not_the_users_own_pages() {
     let office = office();
     office.run("pd team create search dan");
