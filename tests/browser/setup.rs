@@ -117,6 +117,16 @@ fn guide_leads_from_an_empty_server_to_a_page_and_matches_a_file() {
     submit(browser, "Review import", "amy instead of bob");
     submit(browser, "Import now", "1 override created");
     assert_contains_all(&office.run("pd override list primary"), &["amy"]);
+
+    for (leave, dialogs) in [("Cancel", 0), ("Reports", 1)] {
+        browser.open(&office.url("/app/edit/teams"));
+        browser.fill("name", "unsaved");
+        submit(browser, "Review changes", "Nothing changes until you save");
+        submit(browser, "Back to editing", "Members");
+        browser.press(leave);
+        browser.wait_for("!document.forms.editor");
+        assert_eq!(browser.dialogs(), dialogs, "leaving with {leave}");
+    }
     assert!(browser.errors().is_empty(), "{:#?}", browser.errors());
 }
 

@@ -1,9 +1,11 @@
-// Improves the setup forms: hides the fields that do not apply, and previews a schedule as it is edited.
+// Improves the setup forms: hides the fields that do not apply, previews a schedule as it is edited, and asks before
+// unsaved changes are lost.
 
 const DEBOUNCE_MS = 300;
 const TIMEOUT_MS = 15000;
 
 let timer = 0;
+let hasChanges = false;
 let pending = new AbortController();
 
 const editor = () => document.forms.namedItem('editor');
@@ -34,11 +36,20 @@ async function updatePreview() {
 }
 
 document.addEventListener('input', () => {
+  hasChanges = true;
   hideUnusedFields();
   pending.abort();
   clearTimeout(timer);
   timer = setTimeout(updatePreview, DEBOUNCE_MS);
 });
+document.addEventListener('click', ({ target }) => {
+  if (!(target instanceof Element)) return;
+  // Every button changes the form or reviews it, and the links beside them are a deliberate way out.
+  if (target.closest('#editor button')) hasChanges = true;
+  else if (target.closest('#editor .submit a')) hasChanges = false;
+});
+// After saving, the page no longer has the form.
+addEventListener('beforeunload', (event) => hasChanges && editor() && event.preventDefault());
 // Submitting a form replaces the page's main element.
 new MutationObserver(hideUnusedFields).observe(document.body, { childList: true });
 hideUnusedFields();

@@ -55,6 +55,7 @@ impl Chromium {
         this.session = this.attach(&page["targetId"]);
         this.call("Log.enable", json!({}));
         this.call("Runtime.enable", json!({}));
+        this.call("Page.enable", json!({}));
         this.resize(390, 844);
         this
     }
@@ -79,8 +80,22 @@ impl Chromium {
             if message["id"] == self.calls {
                 return message.get_mut("result").map(Value::take).ok_or(message);
             }
+            if message["method"] == "Page.javascriptDialogOpening" {
+                self.accept_dialog(&message["sessionId"]);
+            }
             self.events.push(message);
         }
+    }
+
+    /// A dialog blocks the page, so this cannot wait for the response to an earlier call.
+    fn accept_dialog(&mut self, session: &Value) {
+        let call = json!({"id": 0, "sessionId": session, "method": "Page.handleJavaScriptDialog", "params": {"accept": true}});
+        write!(self.child.stdin.as_mut().unwrap(), "{call}\0").unwrap();
+    }
+
+    /// Counts the dialogs that pages have opened. All of them were accepted.
+    pub fn dialogs(&self) -> usize {
+        self.events.iter().filter(|event| event["method"] == "Page.javascriptDialogOpening").count()
     }
 
     #[track_caller]
