@@ -329,12 +329,16 @@ async fn take_over(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
     Ok(cx.done(PATH, outcome))
 }
 
-async fn request_cover(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
+async fn request_cover(mut cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
+    cx.use_requested_zone()?;
     let within = match (form.from.as_str(), form.until.as_str()) {
         ("", "") => None,
         (from, until) if !from.is_empty() && !until.is_empty() => {
             let start = cx.time_parser().start(from).map_err(invalid_time)?;
             let end = cx.time_parser().end(until, start).map_err(invalid_time)?;
+            if end <= start {
+                return Err(Error::invalid("the end must be after the start"));
+            }
             Some(Period { start: start.to_iso(), end: end.to_iso() })
         }
         _ => return Err(Error::invalid("enter both times, or leave both empty to cover your whole shift")),
@@ -358,6 +362,10 @@ async fn request_cover(cx: AppContext, Form(form): Form<Fields>) -> ApiResult {
              must configure the missing provider.",
             name_some(&unreachable, LISTED_MAX)
         ));
+    }
+    if let Some((first, last)) = cover.shifts.first().zip(cover.shifts.last()) {
+        let when = span_text(&cx, parse_span(&first.start, Some(&last.end)));
+        outcome = outcome.and(&format!("Period: {when} ({}).", cx.reader.zone.name()));
     }
     Ok(cx.done(PATH, outcome.and("You stay on call until someone accepts.")))
 }

@@ -44,6 +44,8 @@ struct Fields {
     until: String,
     /// The `replaced_users` that the preview showed.
     replaced: Option<String>,
+    /// Whether to show the form instead of the preview. Showing both would let someone confirm after editing the form.
+    edit: bool,
 }
 
 #[derive(Template)]
@@ -58,6 +60,8 @@ struct OverridePage {
 }
 
 struct Preview {
+    /// The path of the form with the same values.
+    edit: String,
     new: OverrideCreate,
     user_name: String,
     when: String,
@@ -92,7 +96,7 @@ async fn show(mut cx: AppContext, Query(form): Query<Fields>) -> ApiResult {
     let schedule = cx.cx.object::<Schedule>(&form.schedule)?;
     let mut preview = None;
     let mut problem = None;
-    if !form.user.is_empty() || !form.until.is_empty() {
+    if !form.edit && (!form.user.is_empty() || !form.until.is_empty()) {
         match make_preview(&cx, &schedule, &form).await {
             Ok(result) => preview = Some(result),
             // Show the form again with the error, so that the user does not have to retype anything.
@@ -128,7 +132,16 @@ async fn make_preview(cx: &AppContext, schedule: &Schedule, form: &Fields) -> Re
         let more = if change.more > 0 { format!(", and {} more", change.more) } else { String::new() };
         (who, span_text(cx, parse_span(&change.start, Some(&change.end))) + &more)
     });
+    let typed = [
+        ("schedule", form.schedule.as_str()),
+        ("user", &form.user),
+        ("from", &form.from),
+        ("until", &form.until),
+        ("zone", cx.reader.zone.name()),
+        ("edit", "true"),
+    ];
     Ok(Preview {
+        edit: format!("{PATH}{}", frame::query(&typed)),
         user_name: cx.person(cx.cx.object::<User>(&new.user.id)?.id),
         new,
         when: span_text(cx, span),

@@ -64,6 +64,8 @@ struct ShiftPage {
     /// The shift's start and end for a date and time field. The start is empty if it has passed.
     from: String,
     until: String,
+    /// Like `from`, but the current time if the start has passed.
+    cover_from: String,
     span: Span,
     /// The ID of the override that this shift is part of, and what removing it would do.
     from_override: Option<(String, Outcome)>,
@@ -97,6 +99,7 @@ async fn show(mut cx: AppContext) -> ApiResult {
         when: span_text(&cx, whole),
         from: if span.start > cx.now { field(span.start) } else { String::new() },
         until: field(span.end),
+        cover_from: field(span.start.max(cx.now)),
         span: Span { start: span.start.max(cx.now), ..span },
         from_override: schedule.overrides.iter().find(is_source).map(|entry| {
             let period = Outcome::new(format!("This removes it {}.", span_text(&cx, entry.span())));

@@ -20,6 +20,8 @@ fn calendar_shift_is_overridden_restored_and_swapped() {
         "Preview override",
         &[("user", "dan"), ("from", "2041-01-17T09:00"), ("until", "2041-01-17T10:00")],
     );
+    assert!(!preview.html.contains("datetime-local"), "edits beside the preview would not be saved");
+    assert_contains_all(&bob.follow(&preview, "Back to editing").html, &["value=\"2041-01-17T10:00\""]);
     let overridden = bob.press(&preview, "Confirm override", &[]);
     assert_contains_all(&on_call_at("2041-01-17T00:30Z"), &["dan"]);
     let added = bob.follow(overridden.shows(200, &["09:00–10:00 · override"]), "dan");
@@ -32,6 +34,18 @@ fn calendar_shift_is_overridden_restored_and_swapped() {
     bob.press(&swap, "Confirm swap", &[]).shows(409, &[]);
     assert_contains_all(&on_call_at("2041-01-17T00:30Z"), &["bob"]);
     assert_contains_all(&on_call_at("2041-01-10T00:30Z"), &["carol"]);
+}
+
+#[test]
+fn cover_is_requested_for_part_of_a_shift_in_the_calendars_zone() {
+    let office = office_at(Some("2041-01-08T12:00:00Z"));
+    let bob = &mut signed_in(&office, "bob");
+    let id = office.run("pd schedule show primary --jq .id");
+    let shift = bob.open(&office.url(&format!("/app/on_call/shift?zone=Asia/Tokyo&schedule={}", id.trim())));
+    bob.press(&shift, "Send request", &[("from", "2041-01-09T18:00"), ("until", "2041-01-09T17:00")])
+        .shows(400, &["The end must be after the start"]);
+    bob.press(&shift, "Send request", &[("from", "2041-01-09T18:00"), ("until", "2041-01-09T22:00")])
+        .shows(200, &["Wed 9 Jan, 18:00–22:00 (Asia/Tokyo)", "Wed 9 Jan, 09:00–13:00"]);
 }
 
 #[test]
