@@ -80,4 +80,16 @@ impl PlanView {
         }
         self.add_section(&format!("Who is on call ({})", cx.reader.zone.name()), lines);
     }
+
+    /// Plans compare only the coming weeks, but a rotation repeats for good.
+    pub(crate) fn add_rotation_shifts(&mut self, cx: &AppContext, changes: &[ShiftChange]) {
+        self.add_shifts(cx, changes);
+        if let Some((_, lines)) = self.sections.last_mut().filter(|_| !changes.is_empty()) {
+            lines.push((
+                "Only the coming weeks are compared. A change to a rotation also moves later shifts."
+                    .to_owned(),
+                String::new(),
+            ));
+        }
+    }
 }

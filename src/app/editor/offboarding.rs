@@ -131,7 +131,7 @@ fn describe(cx: &AppContext, plan: &Offboarding) -> PlanView {
     view.warn("this deletes the user, and cannot be undone");
     view.warnings.extend(plan.effect.warnings.iter().map(Prose::new));
     view.add_section("Duties", plan.duties.iter().map(duty_line));
-    view.add_shifts(cx, &plan.effect.moves);
+    view.add_rotation_shifts(cx, &plan.effect.moves);
     view.add_section("Revoked immediately", plan.ends.iter().map(plain_line));
     view.add_section("Still valid, although the user may know the secret", plan.kept.iter().map(plain_line));
     view

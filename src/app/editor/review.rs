@@ -82,7 +82,7 @@ pub(super) async fn review(
         Subject::Rule(service, _) => add_matches(cx, service, &object, &mut view).await,
         _ => {}
     }
-    view.add_shifts(cx, &planned.plan.effects);
+    view.add_rotation_shifts(cx, &planned.plan.effects);
     Ok(view)
 }
 

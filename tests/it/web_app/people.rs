@@ -39,7 +39,10 @@ fn offboarding_applies_only_the_plan_that_was_shown() {
     let ada = &mut admin(&office);
     let bob = user_page(&office, ada, "bob");
     let plan = ada.follow(&bob, "Offboard");
-    plan.shows(200, &["Shifts in primary", "carol instead of bob", "Membership in team store"]);
+    plan.shows(
+        200,
+        &["Shifts in primary", "carol instead of bob", "also moves later shifts", "Membership in team store"],
+    );
     ada.press(&plan, "Update plan", &[("successor", "carl")]).shows(400, &["did you mean carol?"]);
     let changed = ada.press(&plan, "Yes, offboard", &[("successor", "dan")]);
     changed.shows(409, &["Nothing was done", "dan instead of bob"]);
