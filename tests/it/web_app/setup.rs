@@ -215,12 +215,15 @@ fn noisy_alert_leads_to_a_rule_that_holds_the_next_one() {
         &bob.press(noisy.shows(200, &["#1 =disk"]), "Download CSV", &[]).html,
         &[",'=disk 91% full,shop,1,"],
     );
+    office.trigger("shop", "=disk 93% full");
+    let incident = bob.open(&office.url("/app/incidents/2"));
+    bob.press(&incident, "Save title", &[("text", "storage outage")]).shows(200, &["storage outage"]);
     let noise = bob.follow(&trends, "Noise");
     let rule = bob.follow(&noise, "Create rule");
     bob.press(&rule, "Review changes", &[("when", "severity != 'critcal'")])
         .shows(200, &["Check the condition"]);
     let review = bob.press(&rule, "Review changes", &[]);
-    bob.press(review.shows(200, &["Matching alerts: 1 of 1"]), "Save", &[])
+    bob.press(review.shows(200, &["Matching alerts: 2 of 2"]), "Save", &[])
         .shows(200, &["delays pages by 5m"]);
     office.run("pd trigger '=disk 97% full' --service shop");
     office.rig.wait_until_idle();

@@ -12,7 +12,7 @@ const REFIRE_WITHIN: Duration = Duration::from_secs(24 * 60 * 60);
 
 #[derive(Debug, Default)]
 pub struct AlertCost {
-    /// The title of the alert's latest incident.
+    /// The alert's latest summary. An incident's title can differ, because responders rename incidents.
     pub title: Arc<str>,
     pub incidents: u64,
     pub pages: usize,
@@ -36,12 +36,11 @@ impl Noise {
     /// Adds an incident. Incidents must be added in the order in which they were opened.
     pub fn add(&mut self, service: Arc<str>, incident: &Incident) {
         let alert = incident.alerts.first().map(|alert| &alert.digest);
-        let words = alert
-            .map_or(&incident.title, |digest| &digest.summary)
-            .replace(|c: char| c.is_numeric() || c == '.', "");
+        let summary = alert.map_or(&incident.title, |digest| &digest.summary);
+        let words = summary.replace(|c: char| c.is_numeric() || c == '.', "");
         let cost = self.0.entry((service, words)).or_default();
         let source = alert.map(|digest| digest.source.clone()).unwrap_or_default();
-        cost.title = incident.title.clone();
+        cost.title = incident.alerts.first().map_or(&*incident.title, |first| first.summary()).into();
         cost.incidents += 1;
         cost.pages += super::pages(incident).len();
         let is_recent = |at: &Timestamp| (*at..=at.plus(REFIRE_WITHIN)).contains(&incident.created_at);
