@@ -32,7 +32,7 @@ use pd_wire::endpoint::{BodyLimit, undocumented};
 use serde_json::Value;
 use strum::VariantArray as _;
 
-use self::forms::schedule::Preset;
+use self::forms::preset::Preset;
 use self::input::{Row, Submission, join};
 use self::problem::Problem;
 pub(crate) use self::source::SourceNotice;

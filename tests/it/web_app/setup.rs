@@ -1,6 +1,6 @@
 //! The forms that create, edit and delete configuration.
 
-use pd_kit::office::{Office, assert_contains_all, office, signed_in};
+use pd_kit::office::{Office, assert_contains_all, office, office_at, signed_in};
 use pd_kit::rig::browser::{Browser, Page};
 use pd_kit::rig::http::Connection;
 use serde_json::json;
@@ -304,4 +304,21 @@ fn first_users_email_address_clears_the_findings_about_them() {
     ann.press(&profile, "Add method", &[("channel", "email"), ("address", "ann@example.org")])
         .shows(200, &["also gets low-urgency incidents"]);
     ann.open(&office.url("/app/check")).shows(200, &["Every policy reaches someone"]);
+}
+
+#[test]
+fn follow_the_sun_preset_groups_people_by_their_time_zones() {
+    let office = office_at(Some("2041-01-08T12:00:00Z"));
+    office.run("pd user set bob --zone America/New_York; pd user set carol --zone Europe/Berlin");
+    let bob = &mut signed_in(&office, "bob");
+    let schedule = form(&office, bob, "schedules", "primary");
+    let preset = bob.press(&schedule, "Follow the sun", &[("time_zone", "Europe/Berlin")]);
+    let review = bob.press(&preset, "Review changes", &[]);
+    assert!(!review.text().contains("gap"), "{}", review.text());
+    bob.press(&review, "Save", &[]).shows(200, &["Saved schedule primary"]);
+    for (time, expected) in [("2041-01-09T09:00Z", "carol"), ("2041-01-09T21:00Z", "bob")] {
+        let on_call =
+            office.run(&format!("pd oncall --schedule primary --at {time} --jq '.[0].user.summary'"));
+        assert_eq!(on_call.trim(), expected, "at {time}");
+    }
 }

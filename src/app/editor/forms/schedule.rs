@@ -1,4 +1,4 @@
-//! The form for schedules, with presets for common rotations.
+//! The form for schedules.
 
 use pd_base::address;
 use pd_base::kind::Kind;
@@ -12,13 +12,11 @@ use crate::calendar::monday_of;
 use crate::context::AppContext;
 use crate::editor::field::Control::{self, Checkbox, DateTime, Duration, Pick, Text, Time, Weekdays};
 use crate::editor::field::{Field, field, items, list, name_in_file, ordered_list, take};
-use crate::editor::input::{Input, Row};
 use crate::editor::problem::Problem;
 use crate::picker::PEOPLE;
 
 /// Maximum number of team members that a new rotation starts with.
 const PREFILLED_MAX: usize = 30;
-const REGIONS: [(&str, &str); 3] = [("Asia-Pacific", "00:00"), ("Europe", "08:00"), ("Americas", "16:00")];
 
 const HOURS: &[Field] = &[
     field("days", "Days", Weekdays).default(|_| WORKDAYS.to_owned()),
@@ -60,43 +58,7 @@ pub(super) const SCHEDULE: Form = Form {
     to_file,
 };
 
-#[derive(Clone, Copy, strum::Display, strum::EnumString, strum::VariantArray)]
-pub(in crate::editor) enum Preset {
-    Weekly,
-    #[strum(serialize = "Business hours")]
-    BusinessHours,
-    #[strum(serialize = "Follow the sun")]
-    FollowTheSun,
-}
-
-impl Preset {
-    /// Replaces the form's layers, and keeps the people who are in them.
-    pub(in crate::editor) fn apply(self, cx: &AppContext, form: &mut Row) {
-        let Some(input) = form.input_mut("layers") else { return };
-        let mut people: Vec<&str> = Vec::new();
-        for row in input.rows.iter().filter_map(|layer| layer.input("users")).flat_map(|users| &users.rows) {
-            let name = row.inputs[0].text.as_str();
-            if !name.is_empty() && !people.contains(&name) {
-                people.push(name);
-            }
-        }
-        let layers = match self {
-            Self::Weekly => json!([{"name": self.to_string(), "users": people}]),
-            Self::BusinessHours => json!([{"name": self.to_string(), "users": people, "hours": [{}]}]),
-            Self::FollowTheSun => Value::from_iter(REGIONS.iter().enumerate().map(|(index, (name, start))| {
-                let users = Vec::from_iter(people.iter().skip(index).step_by(REGIONS.len()));
-                let hours = json!([{"days": DAYS, "start": start}]);
-                json!({"name": name, "users": users, "rotation_start": this_monday(cx, start), "hours": hours})
-            })),
-        };
-        *input = Input::of(cx, input.field, &layers);
-        for layer in &mut input.rows {
-            layer.origin = None;
-        }
-    }
-}
-
-fn this_monday(cx: &AppContext, time: &str) -> String {
+pub(super) fn this_monday(cx: &AppContext, time: &str) -> String {
     format!("{}T{time}", monday_of(cx.reader.zone.civil(cx.now).date()))
 }
 
