@@ -26,7 +26,7 @@ use crate::incident_changes::paged_since;
 use crate::manual_page;
 use crate::outcome::Outcome;
 use crate::picker::{PAGEABLE, PEOPLE, POLICIES, Suggestions};
-use crate::prose::Prose;
+use crate::prose::{Prose, without_field};
 use crate::sign_in::browser::render;
 
 const PATH: &str = "/app/incidents/declare";
@@ -189,7 +189,8 @@ async fn perform(cx: &mut AppContext, form: &Fields) -> Result<(u64, Outcome), E
             responder_request_targets: vec![NewTarget { responder_request_target: target }],
         };
         if let Err(error) = cx.send(endpoints::REQUEST_RESPONDERS.send_to(&id, request)).await {
-            outcome = outcome.warn(&format!("{name} was not asked to help: {}.", error.text()));
+            outcome =
+                outcome.warn(&format!("{name} was not asked to help: {}.", without_field(&error.text())));
         }
     }
     let paged = paged_since(cx, &before, IncidentNumber::new(number))?;

@@ -26,7 +26,7 @@ use super::frame::{self, Frame, ON_CALL};
 use super::on_call::{parse_span, span_text};
 use super::outcome::Outcome;
 use super::picker::{PEOPLE, Suggestions};
-use super::prose::Prose;
+use super::prose::{Prose, without_command};
 
 const PATH: &str = "/app/on_call/override";
 
@@ -149,7 +149,7 @@ async fn make_preview(cx: &AppContext, schedule: &Schedule, form: &Fields) -> Re
             .then(|| format!("{} in {}", zone.format_range(start, span.end, cx.now), zone.name())),
         replaced: replaced.collect(),
         replaced_users: replaced_users(cx, schedule, span),
-        warnings: effect.warnings.iter().map(Prose::new).collect(),
+        warnings: effect.warnings.iter().map(Prose::of_warning).collect(),
     })
 }
 
@@ -205,9 +205,9 @@ pub(crate) async fn create(
         format!("{who} on call for {}: {}.", view.name(schedule), span_text(cx, span))
     };
     let warnings = preview.map(|One(effect)| effect.warnings).unwrap_or_default();
-    Ok(warnings
-        .iter()
-        .fold(Outcome::new(text).undoable(), |outcome, warning| outcome.warn(&format!("{warning}."))))
+    Ok(warnings.iter().fold(Outcome::new(text).undoable(), |outcome, warning| {
+        outcome.warn(&format!("{}.", without_command(warning)))
+    }))
 }
 
 fn single(new: &OverrideCreate) -> OverridesCreate {

@@ -156,7 +156,7 @@ async fn preview(mut cx: AppContext) -> ApiResult {
         query: shift_query(&cx, &schedule, at),
         form: Confirmation { with, digest: swap.digest() },
         assignments: swap.assignments().map(|(user, span)| (cx.person(user), span_text(&cx, span))).collect(),
-        warnings: effect.warnings.iter().map(Prose::new).collect(),
+        warnings: effect.warnings.iter().map(Prose::of_warning).collect(),
     })
 }
 

@@ -352,6 +352,7 @@ impl Editor {
             format!("Edit {noun} {}", self.subject.name_in(&self.object))
         };
         Ok(match self.subject {
+            Subject::Object(Kind::User, Some(id)) => format!("Edit user {}", self.cx.person(id.into())),
             Subject::Object(..) => title,
             Subject::Integration(service, _) | Subject::Rule(Some(service), _) => {
                 format!("{title} for {}", self.cx.cx.view()?.name(service))

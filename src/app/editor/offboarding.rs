@@ -129,7 +129,7 @@ fn describe(cx: &AppContext, plan: &Offboarding) -> PlanView {
     let plain_line = |text: &String| (capitalized(text), String::new());
     let mut view = PlanView::default();
     view.warn("this deletes the user, and cannot be undone");
-    view.warnings.extend(plan.effect.warnings.iter().map(Prose::new));
+    view.warnings.extend(plan.effect.warnings.iter().map(Prose::of_warning));
     view.add_section("Duties", plan.duties.iter().map(duty_line));
     view.add_rotation_shifts(cx, &plan.effect.moves);
     view.add_section("Revoked immediately", plan.ends.iter().map(plain_line));

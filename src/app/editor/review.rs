@@ -29,7 +29,7 @@ use crate::calendar::COST_MAX;
 use crate::context::AppContext;
 use crate::on_call::span_text;
 use crate::plan_view::{Difference, PlanView};
-use crate::prose::Prose;
+use crate::prose::{Prose, without_command};
 
 const LISTED_MAX: usize = 10;
 /// How far ahead to look for gaps.
@@ -53,8 +53,13 @@ pub(super) async fn review(
             .extend(renaming::warnings(&planned.state, saved, old_name, name).iter().map(Prose::new));
     }
     view.warnings.extend(planned.plan.team_impact.iter().map(Prose::new));
-    view.warnings
-        .extend(planned.plan.notes.iter().map(|note| Problem::from_message(note, typed).describe(typed)));
+    view.warnings.extend(
+        planned
+            .plan
+            .notes
+            .iter()
+            .map(|note| Problem::from_message(&without_command(note), typed).describe(typed)),
+    );
     if let Some(warning) = object["when"].as_str().and_then(|source| Condition::new(source).warning()) {
         view.warn(format!("check the condition: {warning}"));
     }

@@ -90,7 +90,7 @@ fn account(cx: &AppContext, default_zone: &Zone) -> Account {
 
 fn describe(cx: &AppContext, rota: &Rota, plan: &ShiftImport) -> PlanView {
     let mut view = PlanView::default();
-    view.warnings.extend(rota.notes.iter().chain(&plan.effect.warnings).map(Prose::new));
+    view.warnings.extend(rota.notes.iter().chain(&plan.effect.warnings).map(Prose::of_warning));
     if rota.ended > 0 {
         view.warn(format!("skipped {} that already ended", count_of(rota.ended, "shift")));
     }

@@ -143,7 +143,7 @@ async fn show(cx: AppContext, Query(params): Query<Params>) -> ApiResult {
                     &payroll::with_emails(&cx, &report.rows),
                 ),
                 // Keep the form, so that the holidays can be corrected.
-                Err(error) if error.status() == StatusCode::BAD_REQUEST && filter.params.format != "csv" => {
+                Err(error) if error.status() == StatusCode::BAD_REQUEST => {
                     let page =
                         ReportPage { problem: Some(Prose::of_error(&error.text())), ..page(&cx, &filter) };
                     Ok(render(error.status(), &page))

@@ -13,7 +13,7 @@ use crate::PROFILE_PAGE;
 use crate::context::AppContext;
 use crate::editor::Subject;
 use crate::frame::query;
-use crate::prose::Prose;
+use crate::prose::{Prose, without_command};
 
 /// Maximum number of findings that a group lists.
 const LISTED_MAX: usize = 50;
@@ -36,13 +36,6 @@ impl Item {
         let text = if fix.is_some() { without_command(&finding.summary) } else { finding.summary.clone() };
         Self { text: Prose::new(text), fix }
     }
-}
-
-/// Removes the advice to run a command from a finding, for a screen that links to the fix instead.
-fn without_command(summary: &str) -> String {
-    const LEAD_INS: [&str; 5] = [", then run `pd ", "; then run `pd ", "; run `pd ", ": run `pd ", "; `pd "];
-    let end = LEAD_INS.iter().filter_map(|lead_in| summary.rfind(lead_in)).max().unwrap_or(summary.len());
-    summary[..end].replace(" with `pd user last-resort USER`", "")
 }
 
 /// Runs the check for the selected team. If the check itself fails, the failure is reported as a finding.
@@ -128,24 +121,4 @@ fn fix(cx: &AppContext, finding: &Finding) -> Option<Link> {
         _ => return None,
     };
     form.or_else(|| Some(Link::new("Open", page)))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_the_command_is_removed_from_a_finding() {
-        for (summary, expected) in [
-            ("ann has not signed in; run `pd user invite` to resend it", "ann has not signed in"),
-            ("ann replied STOP; text START, then run `pd user test ann`", "ann replied STOP; text START"),
-            (
-                "choose someone else with `pd user last-resort USER`, and more",
-                "choose someone else, and more",
-            ),
-            ("schedule ops: has gaps; add layers", "schedule ops: has gaps; add layers"),
-        ] {
-            assert_eq!(without_command(summary), expected);
-        }
-    }
 }

@@ -138,7 +138,7 @@ fn payroll_download_has_emails_and_each_sites_holidays() {
     office.go_to("2041-01-05T12:00:00Z");
     let bob = &mut signed_in(&office, "bob");
     let report = bob.open(&office.url("/app/reports?of=people&period=2041-01"));
-    let rejected = bob.press(&report, "Show", &[("holidays", "02/01/2041")]);
+    let rejected = bob.press(&report, "Download CSV", &[("holidays", "02/01/2041")]);
     assert_contains_all(&rejected.shows(400, &["is not a date"]).html, &["value=\"02/01/2041\""]);
     bob.press(&report, "Show", &[("holidays", "2041-01-02, 2040-01-03")])
         .shows(200, &["24 on holidays", "2040-01-03 is outside this period"]);
