@@ -13,7 +13,7 @@ use imbl::{OrdMap, OrdSet};
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::id::{ContactMethodId, IncidentNumber, PolicyId};
+use crate::id::{ContactMethodId, IncidentNumber, PolicyId, UserId};
 use crate::incident::{Incident, LogEntryKind, NotifyOutcome, PageState, Status};
 use crate::user::Urgency;
 
@@ -107,6 +107,18 @@ impl Incident {
             && self.needs_responder()
             && !self.has_reached_someone_except_by(self.doubted_contact_methods());
         is_retrying || self.is_unreached()
+    }
+
+    /// Returns the users that a manual page was sent or last reassigned to. Other incidents have none.
+    pub fn manual_page_addressees(&self) -> &[UserId] {
+        if !self.is_manual_page {
+            return &[];
+        }
+        let latest = self.timeline.iter().rev().find_map(|entry| match &entry.what {
+            LogEntryKind::Assigned { users } => Some(users.as_slice()),
+            _ => None,
+        });
+        latest.unwrap_or_default()
     }
 
     /// Whether no one has been reached yet, but a recent page is still being sent.

@@ -8,7 +8,7 @@ use pd_domain::evolve::snapshot;
 use pd_domain::fact::Fact;
 use pd_domain::id::{IncidentNumber, IntegrationId, UserId};
 use pd_domain::incident::opening::Cause;
-use pd_domain::incident::{Incident, PageId, Status};
+use pd_domain::incident::{EscalateReason, Incident, PageId, Status};
 use pd_domain::state::State;
 use uuid::Uuid;
 
@@ -95,8 +95,14 @@ impl IncidentChecks {
                 require_open(state, *number).err()
             }
             Fact::IncidentAcknowledged { number, .. } => require_open(state, *number).err(),
-            Fact::LevelEntered { number, level, .. } => match require_open(state, *number) {
-                Ok(incident) if incident.status == Status::Triggered => None,
+            Fact::LevelEntered { number, level, reason, users, .. } => match require_open(state, *number) {
+                Ok(incident) if incident.status == Status::Triggered => {
+                    let mut addressees = incident.manual_page_addressees().iter();
+                    let omitted =
+                        addressees.find(|user| state.users.contains_key(*user) && !users.contains(user))?;
+                    (*reason == EscalateReason::Retry)
+                        .then(|| format!("#{number} is retried without {omitted}"))
+                }
                 Ok(_) => Some(format!("#{number} enters level {level} although it is acknowledged")),
                 Err(error) => Some(error),
             },

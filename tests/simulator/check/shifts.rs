@@ -31,7 +31,9 @@ pub(super) fn check_fact(state: &State, fact: &Fact) -> Option<String> {
                     found.on_call.user == user && matches!(found.on_call.by, OnCallSource::Override(_))
                 })
             };
-            let absent = users.iter().find(|user| is_absent(**user) && !has_override(**user))?;
+            // A manual page reaches the user that it names even during time off.
+            let is_chosen = |user| has_override(user) || incident.manual_page_addressees().contains(&user);
+            let absent = users.iter().find(|user| is_absent(**user) && !is_chosen(**user))?;
             let was_paged = |user: &UserId| {
                 incident.timeline.iter().any(
                     |entry| matches!(&entry.what, LogEntryKind::Escalated { users, .. } if users.contains(user)),

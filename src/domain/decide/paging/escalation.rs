@@ -29,10 +29,10 @@ pub(crate) fn enter_level(
     reason: EscalateReason,
     by: Agent,
 ) {
-    enter_level_with(draft, number, level, round, reason, by, None);
+    enter_level_with(draft, number, level, round, reason, by, Vec::new());
 }
 
-/// Like [`enter_level`], but also pages `additional_user` at the first level that is entered.
+/// Like [`enter_level`], but also pages `additional_users` at the first level that is entered.
 pub(crate) fn enter_level_with(
     draft: &mut Draft,
     number: IncidentNumber,
@@ -40,7 +40,7 @@ pub(crate) fn enter_level_with(
     round: u8,
     reason: EscalateReason,
     by: Agent,
-    mut additional_user: Option<UserId>,
+    mut additional_users: Vec<UserId>,
 ) {
     let mut level = level;
     let mut round = round;
@@ -80,7 +80,8 @@ pub(crate) fn enter_level_with(
         if let Some(next) = next {
             draft.emit(Fact::RoundRobinAdvanced { rule: rule.id, next });
         }
-        users.extend(additional_user.take().filter(|user| !users.contains(user)));
+        additional_users.retain(|user| !users.contains(user));
+        users.append(&mut additional_users);
         let unreached = unreachable_reason(&draft.state, &users);
         draft.emit(Fact::LevelEntered {
             number,

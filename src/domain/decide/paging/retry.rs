@@ -191,11 +191,14 @@ fn restart(draft: &mut Draft, number: IncidentNumber) {
         return;
     }
     let by = Agent::Service(incident.service);
+    // A manual page is meant for the people that it names, so it must not end at whoever is on call.
+    let mut addressees = incident.manual_page_addressees().to_vec();
+    addressees.retain(|user| draft.state.users.contains_key(user));
     let doubted = undelivered_contact_methods(incident);
     if !doubted.is_empty() {
         wait_for_reports(draft, number, doubted);
     }
-    escalation::enter_level(draft, number, 1, 0, EscalateReason::Retry, by);
+    escalation::enter_level_with(draft, number, 1, 0, EscalateReason::Retry, by, addressees);
 }
 
 /// Returns the contact methods that have had an undelivered page since the incident last triggered. This includes

@@ -182,7 +182,15 @@ fn hand_over_incident(
         // instead.
         let level =
             if incident.escalation.by_hand { 1 } else { escalation::current_level(&draft.state, &incident) };
-        escalation::enter_level_with(draft, number, level, 0, EscalateReason::Requested, by, to);
+        escalation::enter_level_with(
+            draft,
+            number,
+            level,
+            0,
+            EscalateReason::Requested,
+            by,
+            Vec::from_iter(to),
+        );
     }
     Ok(())
 }

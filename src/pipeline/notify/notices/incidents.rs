@@ -19,6 +19,7 @@ impl Writer<'_> {
         let names: Vec<_> =
             incident.assignments.iter().map(|assignment| self.name::<User>(assignment.user)).collect();
         let outcome = match incident.status {
+            Status::Triggered if incident.has_reached_nobody() => "has not reached anyone yet".to_owned(),
             Status::Triggered if incident.escalation.exhausted => {
                 "was not acknowledged, and nobody is left to escalate to".to_owned()
             }

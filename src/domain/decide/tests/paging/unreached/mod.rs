@@ -2,6 +2,7 @@
 //! reached.
 
 mod auto_resolve;
+mod manual_pages;
 
 use std::sync::Arc;
 use std::time::Duration;
