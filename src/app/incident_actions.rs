@@ -155,9 +155,9 @@ fn parse_numbers<'a>(lists: impl IntoIterator<Item = &'a str>, hint: &str) -> Re
 
 /// Parses the incidents to merge into `target`, such as `12, 20-31`. A range skips the target and resolved incidents,
 /// because some alerts of a storm will already have recovered.
-pub(crate) fn parse_merged(state: &State, form: &Form, target: u64) -> Result<Vec<u64>, Error> {
+pub(crate) fn parse_merged(state: &State, typed: &str, target: u64) -> Result<Vec<u64>, Error> {
     const HINT: &str = "enter incident numbers or ranges, such as 12, 20-31";
-    let text = Vec::from_iter(form.text.split(['-', '–']).map(str::trim)).join("-");
+    let text = Vec::from_iter(typed.split(['-', '–']).map(str::trim)).join("-");
     let mut numbers = BTreeSet::new();
     for word in text.split([',', ' ']).filter(|word| !word.is_empty()) {
         let Some((first, last)) = word.split_once('-') else {
@@ -175,11 +175,7 @@ pub(crate) fn parse_merged(state: &State, form: &Form, target: u64) -> Result<Ve
         }
         let in_range = state.incidents.range(IncidentNumber::new(first)..=IncidentNumber::new(last));
         let open = in_range.filter(|(_, incident)| incident.is_open()).map(|(number, _)| number.get());
-        let open = Vec::from_iter(open.filter(|number| *number != target));
-        if form.value != "all_teams" {
-            reject_other_teams(state, &open, target)?;
-        }
-        numbers.extend(open);
+        numbers.extend(open.filter(|number| *number != target));
     }
     if numbers.is_empty() {
         return Err(Error::invalid(format!("that includes no other open incident; {HINT}")));
@@ -187,18 +183,19 @@ pub(crate) fn parse_merged(state: &State, form: &Form, target: u64) -> Result<Ve
     Ok(numbers.into_iter().collect())
 }
 
-/// Teams share one sequence of numbers, so a range can include incidents that the user has never seen.
-fn reject_other_teams(state: &State, numbers: &[u64], target: u64) -> Result<(), Error> {
+/// Teams share one sequence of numbers, so a range or a typo can include incidents that the user has never seen.
+pub(crate) fn reject_other_teams(state: &State, numbers: &[u64], target: u64) -> Result<(), Error> {
     let teams = |number| {
         state.incidents.get(&IncidentNumber::new(number)).map(|incident| state.policy_teams(incident.policy))
     };
-    let others = numbers.iter().filter(|number| teams(**number) != teams(target));
+    let others =
+        numbers.iter().filter(|number| teams(**number).is_some_and(|own| Some(own) != teams(target)));
     let others = some_of(others.map(|number| format!("#{number}")), NAMED_MAX);
     if others.is_empty() {
         return Ok(());
     }
     Err(Error::invalid(format!(
-        "this range would stop the pages of other teams ({others}); narrow it, or select “Include other teams”"
+        "this would stop the pages of other teams ({others}); leave them out, or select “Include other teams”"
     )))
 }
 

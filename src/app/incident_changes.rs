@@ -5,8 +5,7 @@ use std::sync::Arc;
 use pd_api::rest::error::Error;
 use pd_base::kind::Kind;
 use pd_base::text::count_of;
-use pd_base::triage::DEFAULT_PRIORITY;
-use pd_base::triage::{Phase, including_p1};
+use pd_base::triage::{DEFAULT_PRIORITY, Phase, including_p1};
 use pd_domain::id::{IncidentNumber, UserId};
 use pd_domain::incident::LogEntryKind;
 use pd_domain::state::State;
@@ -24,7 +23,7 @@ use pd_wire::rest::responder::{NewTarget, RequestCreate, RequestReply};
 use pd_wire::rest::status_update::{Recipients, StatusUpdateCreate, Subscriber, Subscribers};
 
 use super::context::AppContext;
-use super::incident_actions::{Act, Form, parse_merged};
+use super::incident_actions::{Act, Form, parse_merged, reject_other_teams};
 use super::outcome::Outcome;
 use super::row::name_some;
 
@@ -55,7 +54,7 @@ pub(crate) async fn perform(cx: &mut AppContext, form: &Form) -> Result<Outcome,
             change.merge(&Vec::from_iter(sources)).await
         }
         Act::MergeHere => {
-            let sources = parse_merged(&change.before, form, change.number)?;
+            let sources = parse_merged(&change.before, &form.text, change.number)?;
             change.merge(&sources).await
         }
         Act::Note => change.add_note().await,
@@ -229,6 +228,15 @@ impl Change<'_> {
         if sources.is_empty() {
             return Err(Error::invalid("select at least two incidents to merge"));
         }
+        if self.form.value != "all_teams" {
+            reject_other_teams(&self.before, sources, self.number)?;
+        }
+        let was_paging = sources.iter().any(|number| {
+            self.before
+                .incidents
+                .get(&IncidentNumber::new(*number))
+                .is_some_and(|source| source.phase() == Phase::Triggered)
+        });
         let merge = Merge { source_incidents: references(sources) };
         let One(target) = self.cx.call(endpoints::MERGE_INCIDENTS.send_to(&self.id(), merge)).await?;
         let sources = Vec::from_iter(sources.iter().map(|number| format!("#{number}")));
@@ -239,7 +247,14 @@ impl Change<'_> {
             name_some(&sources, NAMED_MAX),
             self.number
         );
-        Ok(Outcome::new(text).undoable())
+        let mut outcome = Outcome::new(text).undoable();
+        if was_paging && target.status == IncidentStatus::Acknowledged {
+            outcome = outcome.warn(&format!(
+                "#{} is acknowledged, so the merged alerts no longer page anyone.",
+                self.number
+            ));
+        }
+        Ok(outcome)
     }
 
     async fn add_note(&self) -> Result<Outcome, Error> {

@@ -100,7 +100,10 @@ fn one_form_declares_a_major_incident_and_a_range_merges_into_it() {
     bob.press(&declared, "Merge into", &[("text", "1 - 4")]).shows(200, &["Merged #2, #4 into P1 #1"]);
     assert_eq!(status(&office, 4), "resolved");
     office.trigger("default", "of another team");
-    bob.press(&declared, "Merge into", &[("text", "1-5")]).shows(400, &["other teams (#5)"]);
+    let list = bob.open(&office.url("/app/incidents"));
+    for (page, field) in [(&declared, ("text", "1-5")), (&declared, ("text", "5")), (&list, ("n", "1,5"))] {
+        bob.press(page, "Merge into", &[field]).shows(400, &["other teams (#5)"]);
+    }
     bob.press(&declared, "Merge into", &[("text", "1-5"), ("value", "all_teams")]).shows(200, &["Merged #5"]);
 }
 
@@ -113,8 +116,10 @@ fn bulk_merge_keeps_the_major_incident() {
     let bob = &mut signed_in(&office, "bob");
     let form = bob.open(&office.url("/app/incidents/declare?n=2"));
     bob.press(&form, "Declare", &[]);
+    office.run("pd ack 2");
     let list = bob.open(&office.url("/app/incidents"));
-    bob.press(&list, "Merge into", &[("n", "1,2,3")]).shows(200, &["Merged #1, #3 into P1 #2"]);
+    bob.press(&list, "Merge into", &[("n", "1,2,3")])
+        .shows(200, &["Merged #1, #3 into P1 #2", "no longer page anyone"]);
 }
 
 #[test]
