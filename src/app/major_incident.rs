@@ -11,6 +11,7 @@ use pd_api::routes::Routes;
 use pd_base::kind::Kind;
 use pd_domain::access::Access::Respond;
 use pd_domain::id::IncidentNumber;
+use pd_domain::incident::Incident as StoredIncident;
 use pd_domain::query::on_call::cover::may_respond;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
@@ -50,9 +51,28 @@ struct Fields {
     policies: [String; RESPONDER_FIELDS],
     message: String,
     form_id: String,
-    /// The title and the ID of the lead when the form was opened. Others may have changed them since.
-    seen_title: String,
-    seen_lead: String,
+    seen: Seen,
+}
+
+/// The incident as the form showed it. Others may have changed it since.
+#[derive(Default)]
+struct Seen {
+    title: String,
+    /// The IDs of the priority and the lead. Like `bridge`, they are empty if the incident has none.
+    priority: String,
+    lead: String,
+    bridge: String,
+}
+
+impl Seen {
+    fn of(incident: &StoredIncident) -> Self {
+        Self {
+            title: incident.title.to_string(),
+            priority: incident.priority.map(|priority| priority.to_string()).unwrap_or_default(),
+            lead: incident.lead.map(|lead| lead.to_string()).unwrap_or_default(),
+            bridge: incident.conference_bridge.as_ref().map(ToString::to_string).unwrap_or_default(),
+        }
+    }
 }
 
 impl Fields {
@@ -71,8 +91,12 @@ impl Fields {
             policies: several("policy"),
             message: one("message"),
             form_id: one("form"),
-            seen_title: one("seen_title"),
-            seen_lead: one("seen_lead"),
+            seen: Seen {
+                title: one("seen_title"),
+                priority: one("seen_priority"),
+                lead: one("seen_lead"),
+                bridge: one("seen_bridge"),
+            },
         }
     }
 }
@@ -120,34 +144,63 @@ async fn show(cx: AppContext) -> ApiResult {
         let found = cx.cx.find(number).await?;
         form.number = found.incident().number.to_string();
         form.title = found.incident().title.to_string();
-        form.seen_title = form.title.clone();
-        form.seen_lead = found.incident().lead.map(|lead| lead.to_string()).unwrap_or_default();
+        form.seen = Seen::of(found.incident());
         lead = found.incident().lead.unwrap_or(lead);
     }
-    form.lead = PEOPLE.label(&cx, Kind::User, lead.into());
+    form.lead = cx.person(lead);
     show_form(&cx, form, None)
 }
 
 async fn declare(mut cx: AppContext, body: String) -> ApiResult {
     let mut form = Fields::parse(&body);
-    if !form.number.is_empty()
-        && let Some(lead) = cx.cx.find(&form.number).await?.incident().lead
-        && lead.as_str() != form.seen_lead
-        && PEOPLE.resolve(&cx, &form.lead).is_ok_and(|(_, chosen)| chosen != lead.into())
-    {
-        form.seen_lead = lead.to_string();
-        form.lead = PEOPLE.label(&cx, Kind::User, lead.into());
-        let error = Error::conflict(format!(
-            "not declared yet: {} has become the lead; check the form and declare again",
-            form.lead
-        ));
-        return show_form(&cx, form, Some(error));
+    if !form.number.is_empty() {
+        let found = cx.cx.find(&form.number).await?;
+        let changes = adopt_other_changes(&cx, &mut form, found.incident());
+        if !changes.is_empty() {
+            let text =
+                format!("not declared yet: {}; check the form and declare again", changes.join(", and "));
+            return show_form(&cx, form, Some(Error::conflict(text)));
+        }
     }
     cx.form_id = Some(form.form_id.clone()).filter(|id| !id.is_empty());
     match perform(&mut cx, &form).await {
         Ok((number, outcome)) => Ok(cx.done(&format!("/app/incidents/{number}"), outcome)),
         Err(error) => show_form(&cx, form, Some(error)),
     }
+}
+
+/// Finds the fields that would overwrite what someone else has set since the form was opened. Replaces them with those
+/// values, and describes each.
+fn adopt_other_changes(cx: &AppContext, form: &mut Fields, incident: &StoredIncident) -> Vec<String> {
+    let current = Seen::of(incident);
+    let seen = &form.seen;
+    let mut changes = Vec::new();
+    if let Some(lead) = incident.lead
+        && current.lead != seen.lead
+        && PEOPLE.resolve(cx, &form.lead).is_ok_and(|(_, chosen)| chosen != lead.into())
+    {
+        form.lead = cx.person(lead);
+        changes.push(format!("{} has become the lead", form.lead));
+    }
+    if let Some(level) = cx.cx.state.priority_level(incident.priority)
+        && ![&seen.priority, &form.priority].contains(&&current.priority)
+    {
+        form.priority = current.priority.clone();
+        changes.push(format!("the priority is now P{level}"));
+    }
+    if !form.bridge.is_empty() && !["", &seen.bridge, &form.bridge].contains(&current.bridge.as_str()) {
+        form.bridge.clear();
+        changes.push(format!("the bridge is now {}", current.bridge));
+    }
+    let is_renaming = form.title != seen.title;
+    if is_renaming && ![&seen.title, &form.title].contains(&&current.title) {
+        changes.push(format!("the title is now “{}”", current.title));
+        form.title = current.title.clone();
+    } else if !is_renaming {
+        form.title = current.title.clone();
+    }
+    form.seen = current;
+    changes
 }
 
 /// Checks every field before the first change. After that, a failed step does not stop the others, and is reported as
@@ -218,7 +271,7 @@ fn requested_update(
     existing: Option<&Incident>,
 ) -> Result<IncidentUpdate, String> {
     let mut update = IncidentUpdate {
-        title: Some(form.title.clone()).filter(|title| existing.is_some() && *title != form.seen_title),
+        title: Some(form.title.clone()).filter(|title| existing.is_some() && *title != form.seen.title),
         priority: Some(Some(ReferenceInput::new(Kind::Priority, &form.priority))),
         urgency: Some(Urgency::High),
         ..IncidentUpdate::default()

@@ -108,6 +108,24 @@ fn one_form_declares_a_major_incident_and_a_range_merges_into_it() {
 }
 
 #[test]
+fn outdated_major_incident_form_keeps_a_colleagues_priority_and_bridge() {
+    let office = office();
+    office.trigger("shop", "database down");
+    let bob = &mut signed_in(&office, "bob");
+    let form = bob.open(&office.url("/app/incidents/declare?n=1"));
+    let p2 = office.rig.list("/priorities", "priorities")[1]["id"].as_str().unwrap().to_owned();
+    signed_in(&office, "carol").press(
+        &form,
+        "Declare",
+        &[("lead", ""), ("priority", &p2), ("bridge", "meet.example/first")],
+    );
+    let outdated = bob.press(&form, "Declare", &[("bridge", "meet.example/second")]);
+    outdated.shows(409, &["the priority is now P2, and the bridge is now https://meet.example/first"]);
+    bob.press(&outdated, "Declare", &[])
+        .shows(200, &["now a P2 incident, led by bob", "https://meet.example/first"]);
+}
+
+#[test]
 fn bulk_merge_keeps_the_major_incident() {
     let office = office();
     for title in ["old warning", "database down", "new warning"] {
