@@ -11,8 +11,14 @@ use pd_api::rest::error::{ApiResult, Error};
 use pd_api::routes::Routes;
 use pd_base::details::capitalized;
 use pd_base::kind::Kind;
+use pd_base::text::some_of;
 use pd_domain::access::Access::Administer;
+use pd_domain::id::UserId;
+use pd_domain::object::{Object, Table};
+use pd_domain::state::State;
+use pd_domain::system::config_source::ConfigItem;
 use pd_domain::user::User;
+use pd_domain::user::team::TeamRole;
 use pd_wire::endpoint::undocumented;
 use pd_wire::endpoints;
 use pd_wire::param::DRY_RUN;
@@ -31,6 +37,7 @@ use crate::prose::Prose;
 use crate::sign_in::browser::render;
 
 const PATH: &str = "/app/delete/users";
+const NAMED_MAX: usize = 10;
 
 pub(super) fn routes() -> Routes {
     Routes::default()
@@ -86,7 +93,7 @@ async fn review_or_offboard(cx: AppContext, Form(form): Form<Fields>) -> ApiResu
         cx.send(endpoints::OFFBOARD_USER.send_to(user.id.as_str(), One(request_for(&plan)))).await?;
         return Ok(cx.done(&subject.list_page(), Outcome::new(format!("Offboarded {name}."))));
     }
-    page.review = Some((describe(&cx, &plan), digest));
+    page.review = Some((describe(&cx, user.id, &plan), digest));
     if form.confirmed.is_none() {
         return Ok(render(StatusCode::OK, &page));
     }
@@ -118,7 +125,43 @@ fn digest(plan: &Offboarding) -> String {
     sha256_hex(&format!("{:?} {shifts:?}", request_for(plan).successors))
 }
 
-fn describe(cx: &AppContext, plan: &Offboarding) -> PlanView {
+fn warnings(cx: &AppContext, user: UserId) -> Vec<String> {
+    let state = &cx.cx.state;
+    let whom = if user == cx.user.id { "your own account and signs you out" } else { "the user" };
+    let mut warnings = vec![format!("this deletes {whom}. It cannot be undone")];
+    for team in state.teams.referrers(user).filter(|team| team.is_protected()) {
+        let managers = team.members.iter().filter(|member| member.role == TeamRole::Manager);
+        if managers.map(|member| member.user).eq([user]) {
+            warnings.push(format!(
+                "the protected team {} will have no manager, so only admins can change it",
+                team.name
+            ));
+        }
+    }
+    let managed = [
+        managed_referrers(state, &state.schedules, user),
+        managed_referrers(state, &state.policies, user),
+        managed_referrers(state, &state.teams, user),
+    ]
+    .concat();
+    if !managed.is_empty() {
+        let names = some_of(managed, NAMED_MAX);
+        warnings.push(format!(
+            "a file or Terraform manages {names}. Remove the user there too, before the next apply"
+        ));
+    }
+    warnings
+}
+
+/// Names the objects that include the user, and that come from a file or from Terraform.
+fn managed_referrers<T: Object>(state: &State, table: &Table<T>, user: UserId) -> Vec<String> {
+    let referrers = table.referrers(user);
+    let managed = referrers
+        .filter(|object| state.config_sources.contains_key(&ConfigItem::Object(T::KIND, object.id().into())));
+    managed.map(|object| format!("{} `{}`", T::KIND.names().label, object.name())).collect()
+}
+
+fn describe(cx: &AppContext, user: UserId, plan: &Offboarding) -> PlanView {
     let duty_line = |duty: &Duty| {
         let outcome = match &duty.successor {
             Some(user) => format!("{} takes over", cx.person_in_response(Some(&user.id), user.name())),
@@ -128,7 +171,7 @@ fn describe(cx: &AppContext, plan: &Offboarding) -> PlanView {
     };
     let plain_line = |text: &String| (capitalized(text), String::new());
     let mut view = PlanView::default();
-    view.warn("this deletes the user, and cannot be undone");
+    view.warnings.extend(warnings(cx, user).iter().map(Prose::new));
     view.warnings.extend(plan.effect.warnings.iter().map(Prose::of_warning));
     view.add_section("Duties", plan.duties.iter().map(duty_line));
     view.add_rotation_shifts(cx, &plan.effect.moves);

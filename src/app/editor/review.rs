@@ -8,8 +8,11 @@ use pd_base::kind::Kind;
 use pd_base::text::{count_of, some_of};
 use pd_domain::decide::first_level_users;
 use pd_domain::event::expression::Condition;
-use pd_domain::id::{MaintenanceWindowId, ObjectId, PolicyId, ScheduleId, ServiceId, TeamId, UserId};
+use pd_domain::id::{
+    HeartbeatId, MaintenanceWindowId, ObjectId, PolicyId, ScheduleId, ServiceId, TeamId, UserId,
+};
 use pd_domain::on_call::schedule::gaps;
+use pd_domain::query::access::authorization::Principal;
 use pd_domain::query::on_call::cover::may_respond;
 use pd_domain::span::Span;
 use pd_domain::state::State;
@@ -77,9 +80,7 @@ pub(super) async fn review(
                 Kind::Service if object["urgency"] == "low" => {
                     Some("incidents on this service have low urgency, so they do not escalate".to_owned())
                 }
-                Kind::Heartbeat if object["paused"] == true => {
-                    Some("a missed ping will not page anyone".to_owned())
-                }
+                Kind::Heartbeat => heartbeat_warning(cx, &planned.state, id.into()),
                 _ => None,
             };
             view.warnings.extend(warning.map(Prose::new));
@@ -208,7 +209,27 @@ fn former_member_warning(cx: &AppContext, after: &State, id: TeamId) -> Option<S
     (!names.is_empty()).then(|| format!("the team's schedules will still include {names}"))
 }
 
+fn heartbeat_warning(cx: &AppContext, after: &State, id: HeartbeatId) -> Option<String> {
+    let heartbeat = after.heartbeats.get(&id)?;
+    if heartbeat.paused {
+        return Some("a missed ping will not page anyone".to_owned());
+    }
+    let due_at = heartbeat.beat.due_at?;
+    if cx.cx.state.heartbeats.get(&id)?.beat.due_at == Some(due_at) {
+        return None;
+    }
+    if due_at <= cx.cx.deps().clock.now() {
+        return Some("the last ping is too old for these settings, so saving opens an incident".to_owned());
+    }
+    Some(format!("the next ping is now due by {}", cx.time(due_at)))
+}
+
 fn demotion_warning(cx: &AppContext, after: &State, id: UserId) -> Option<String> {
+    if id == cx.user.id && !Principal::of_user(after.users.get(&id)?).is_admin() {
+        return Some(
+            "this is your own account, and only another admin can give you this role back".to_owned(),
+        );
+    }
     if may_respond(after, id) || !may_respond(&cx.cx.state, id) {
         return None;
     }

@@ -74,3 +74,21 @@ fn findings_about_people_are_fixed_without_a_terminal() {
     ada.press(&dan, "Send test page", &[]).shows(200, &["on its way: Email dan@example.org"]);
     office.wait_for_email("dan", "Test");
 }
+
+#[test]
+fn offboarding_warns_about_files_a_last_manager_and_your_own_account() {
+    let office = office();
+    let ada = &mut admin(&office);
+    office.run("pd team create search ada; pd team set search --default-role observer --yes; pd export | pd apply -f -");
+    let own_page = user_page(&office, ada, "ada");
+    let form = ada.follow(&own_page, "Edit");
+    ada.press(&form, "Review changes", &[("role", "user")]).shows(200, &["This is your own account"]);
+    ada.follow(&form, "Delete").shows(
+        200,
+        &[
+            "deletes your own account",
+            "search will have no manager",
+            "A file or Terraform manages team search",
+        ],
+    );
+}

@@ -1,5 +1,7 @@
 //! The forms that create, edit and delete configuration.
 
+use std::time::Duration;
+
 use pd_kit::office::{Office, assert_contains_all, office, office_at, signed_in};
 use pd_kit::rig::browser::{Browser, Page};
 use pd_kit::rig::http::Connection;
@@ -321,4 +323,16 @@ fn follow_the_sun_preset_groups_people_by_their_time_zones() {
             office.run(&format!("pd oncall --schedule primary --at {time} --jq '.[0].user.summary'"));
         assert_eq!(on_call.trim(), expected, "at {time}");
     }
+}
+
+#[test]
+fn review_warns_if_a_shorter_heartbeat_interval_would_page_immediately() {
+    let office = office();
+    office.run("pd heartbeat create job --service shop --period 1d; pd exec --heartbeat $(pd heartbeat show job --jq .key) -- true");
+    office.rig.wait_until_idle();
+    office.wait(Duration::from_hours(2));
+    let bob = &mut signed_in(&office, "bob");
+    let heartbeat = form(&office, bob, "heartbeats", "job");
+    bob.press(&heartbeat, "Review changes", &[("period", "1h")]).shows(200, &["saving opens an incident"]);
+    bob.press(&heartbeat, "Review changes", &[("period", "6h")]).shows(200, &["next ping is now due by"]);
 }
