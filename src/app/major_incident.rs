@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use askama::Template;
 use http::StatusCode;
+use pd_api::incidents::change::update_if_unchanged;
 use pd_api::rest::error::{ApiResult, Error};
 use pd_api::rest::query::Query;
 use pd_api::routes::Routes;
@@ -153,20 +154,29 @@ async fn show(cx: AppContext) -> ApiResult {
 
 async fn declare(mut cx: AppContext, body: String) -> ApiResult {
     let mut form = Fields::parse(&body);
-    if !form.number.is_empty() {
-        let found = cx.cx.find(&form.number).await?;
-        let changes = adopt_other_changes(&cx, &mut form, found.incident());
-        if !changes.is_empty() {
-            let text =
-                format!("not declared yet: {}; check the form and declare again", changes.join(", and "));
-            return show_form(&cx, form, Some(Error::conflict(text)));
-        }
+    if let Some(conflict) = find_conflict(&cx, &mut form).await? {
+        return show_form(&cx, form, Some(conflict));
     }
     cx.form_id = Some(form.form_id.clone()).filter(|id| !id.is_empty());
     match perform(&mut cx, &form).await {
         Ok((number, outcome)) => Ok(cx.done(&format!("/app/incidents/{number}"), outcome)),
-        Err(error) => show_form(&cx, form, Some(error)),
+        Err(error) => {
+            // Someone else may have declared it in the same instant.
+            cx.reload();
+            let conflict = find_conflict(&cx, &mut form).await?;
+            show_form(&cx, form, Some(conflict.unwrap_or(error)))
+        }
     }
+}
+
+async fn find_conflict(cx: &AppContext, form: &mut Fields) -> Result<Option<Error>, Error> {
+    if form.number.is_empty() {
+        return Ok(None);
+    }
+    let found = cx.cx.find(&form.number).await?;
+    let changes = adopt_other_changes(cx, form, found.incident()).join(", and ");
+    Ok((!changes.is_empty())
+        .then(|| Error::conflict(format!("not declared yet: {changes}; check the form and declare again"))))
 }
 
 /// Finds the fields that would overwrite what someone else has set since the form was opened. Replaces them with those
@@ -219,9 +229,14 @@ async fn perform(cx: &mut AppContext, form: &Fields) -> Result<(u64, Outcome), E
         None => open(cx, form).await?,
     };
     let id = number.to_string();
-    let mut outcome = match cx.call(endpoints::UPDATE_INCIDENT.send_to(&id, One(update))).await {
+    let updated = if existing.is_some() {
+        update_if_unchanged(&mut cx.cx, &id, update).await?;
+        Ok(cx.call(endpoints::GET_INCIDENT.call_at(&id)).await?)
+    } else {
+        cx.call(endpoints::UPDATE_INCIDENT.send_to(&id, One(update))).await
+    };
+    let mut outcome = match updated {
         Ok(One(incident)) => Outcome::new(describe(&incident)),
-        Err(error) if existing.is_some() => return Err(error),
         // Anyone may page a protected team, but the other steps would be denied as well.
         Err(error) if error.status() == StatusCode::FORBIDDEN => {
             let paged = paged_since(cx, &before, IncidentNumber::new(number))?;

@@ -254,6 +254,7 @@ fn commands_are_readable() {
         "8/outage-commands.jsonl",
         "8/users-commands.jsonl",
         "8/sources-commands.jsonl",
+        "8/expected-commands.jsonl",
     ]
     .iter()
     .flat_map(|file| lines(file))

@@ -1,6 +1,6 @@
 //! `PUT /incidents` and `PUT /incidents/{id}`: acknowledge, resolve, reassign, escalate, rename.
 
-use pd_domain::command::{IncidentChange, Operation, StatusChange};
+use pd_domain::command::{ExpectedFields, IncidentChange, Operation, StatusChange};
 use pd_domain::id::{IncidentNumber, UserId};
 use pd_domain::incident::Incident;
 use pd_domain::incident::conference_bridge::ConferenceBridge;
@@ -24,6 +24,26 @@ pub(super) async fn one(
     cx.submit(Operation::UpdateIncidents(vec![change]), Some(&incident.number.to_string())).await?;
     let found = cx.find(&id).await?;
     Ok(One(cx.show(&found)?))
+}
+
+/// Updates an incident for the web app, unless that would overwrite a title, priority, lead or bridge that was set
+/// after `cx.state`. Two servers can check forms against the same state, so only the command can tell.
+pub async fn update_if_unchanged(
+    cx: &mut RequestContext,
+    id: &str,
+    update: IncidentUpdate,
+) -> Result<(), Error> {
+    let incident = cx.find_for_responder(id).await?;
+    let mut change = change(cx, &incident, update)?;
+    if cx.state.has_format_8() {
+        change.expected = Some(Box::new(ExpectedFields {
+            title: incident.title.clone(),
+            priority: incident.priority,
+            lead: incident.lead,
+            conference_bridge: incident.conference_bridge.clone(),
+        }));
+    }
+    cx.submit(Operation::UpdateIncidents(vec![change]), Some(id)).await.map(drop)
 }
 
 /// Updates several incidents atomically: either all of them change or none do.
@@ -117,6 +137,7 @@ fn change(cx: &RequestContext, incident: &Incident, update: IncidentUpdate) -> R
             })
             .filter(|bridge| *bridge != incident.conference_bridge),
         if_open,
+        expected: None,
         resolution: resolution.filter(|text| !text.trim().is_empty()).map(Into::into),
     };
     if !is_response(cx, incident, &change) {

@@ -3,7 +3,7 @@
 mod alerts;
 mod amend;
 pub mod briefing;
-mod change;
+pub mod change;
 mod create;
 pub(crate) mod explanation;
 pub(crate) mod explanation_text;

@@ -64,6 +64,18 @@ pub struct IncidentChange {
     /// Whether to skip this incident if it is resolved, instead of rejecting the whole command.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub if_open: bool,
+    /// Rejects the change if it would overwrite a value that differs from these. Added in format 8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expected: Option<Box<ExpectedFields>>,
+}
+
+/// The values that the author of a change has seen.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct ExpectedFields {
+    pub title: Arc<str>,
+    pub priority: Option<PriorityId>,
+    pub lead: Option<UserId>,
+    pub conference_bridge: Option<Arc<ConferenceBridge>>,
 }
 
 impl IncidentChange {
@@ -82,6 +94,7 @@ impl IncidentChange {
             conference_bridge: None,
             lead: None,
             if_open: false,
+            expected: None,
         }
     }
 }

@@ -46,6 +46,9 @@ impl Operation {
             | Self::SetConfigSource { .. }
             | Self::SetDefaultUserRole { .. }
             | Self::SyncTeams { .. } => FORMAT_8,
+            Self::UpdateIncidents(changes) if changes.iter().any(|change| change.expected.is_some()) => {
+                FORMAT_8
+            }
             Self::SetRules { rules, .. } if rules.iter().any(|rule| rule.include_protected_teams) => FORMAT_8,
             Self::CreateWindow(change) | Self::UpdateWindow { change, .. }
                 if change.include_protected_teams == Some(true) =>

@@ -23,7 +23,7 @@ use uuid::Uuid;
 use crate::access::actor::Actor;
 
 pub use self::access::{Bootstrap, NewToken, ProviderSignIn, ResealedKey};
-pub use self::incidents::{IncidentChange, NewIncident, StatusChange};
+pub use self::incidents::{ExpectedFields, IncidentChange, NewIncident, StatusChange};
 pub use self::operation::Operation;
 pub use self::policies::{EscalationRuleFields, PolicyChange};
 pub use self::result::{CommandOutput, CommandResult, Rejection};

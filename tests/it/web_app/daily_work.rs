@@ -1,6 +1,7 @@
 //! The calendar, major incidents, the team switcher, and links that lead through sign-in.
 
 use std::collections::BTreeMap;
+use std::sync::Barrier;
 
 use pd_kit::office::{assert_contains_all, link, office, office_at, signed_in, status};
 use pd_kit::rig::browser::Browser;
@@ -123,6 +124,26 @@ fn outdated_major_incident_form_keeps_a_colleagues_priority_and_bridge() {
     outdated.shows(409, &["the priority is now P2, and the bridge is now https://meet.example/first"]);
     bob.press(&outdated, "Declare", &[])
         .shows(200, &["now a P2 incident, led by bob", "https://meet.example/first"]);
+}
+
+#[test]
+fn only_one_of_two_simultaneous_declarations_succeeds() {
+    let office = office();
+    let mut browsers = ["bob", "carol"].map(|name| (name, signed_in(&office, name)));
+    for number in 1..=5 {
+        office.trigger("shop", &format!("outage {number}"));
+        let url = office.url(&format!("/app/incidents/declare?n={number}"));
+        let both_opened = Barrier::new(2);
+        let declare = |(name, browser): &mut (&str, Browser)| {
+            let form = browser.open(&url);
+            both_opened.wait();
+            browser.press(&form, "Declare", &[("bridge", &format!("meet.example/{name}"))]).status
+        };
+        let statuses = std::thread::scope(|scope| {
+            browsers.each_mut().map(|user| scope.spawn(|| declare(user))).map(|thread| thread.join().unwrap())
+        });
+        assert!(matches!(statuses, [200, 409] | [409, 200]), "{statuses:?}");
+    }
 }
 
 #[test]

@@ -132,6 +132,12 @@ pub(crate) fn update(
             }
             return Err(Rejection::AlreadyResolved { number: change.number });
         }
+        if let Some(field) = overwritten_field(&incident, change) {
+            return Err(check::invalid(format!(
+                "someone else has just changed the {field} of #{}",
+                change.number
+            )));
+        }
         validate(draft, &incident, change)?;
         change_fields(draft, by, &incident, change);
         if let Some(lead) = change.lead {
@@ -147,6 +153,28 @@ pub(crate) fn only_resolves(change: &IncidentChange) -> bool {
     let IncidentChange { number, status, resolution, if_open, .. } = change.clone();
     status == Some(StatusChange::Resolved)
         && *change == IncidentChange { status, resolution, if_open, ..IncidentChange::of(number) }
+}
+
+/// Names a field whose value the change would replace, although its author has not seen that value.
+fn overwritten_field(incident: &Incident, change: &IncidentChange) -> Option<&'static str> {
+    fn overwrites<T: PartialEq>(current: &T, expected: &T, new: Option<&T>) -> bool {
+        current != expected && new.is_some_and(|new| new != current)
+    }
+    let expected = change.expected.as_ref()?;
+    let fields = [
+        ("title", overwrites(&incident.title, &expected.title, change.title.as_ref())),
+        ("priority", overwrites(&incident.priority, &expected.priority, change.priority.as_ref())),
+        ("lead", overwrites(&incident.lead, &expected.lead, change.lead.as_ref())),
+        (
+            "bridge",
+            overwrites(
+                &incident.conference_bridge,
+                &expected.conference_bridge,
+                change.conference_bridge.as_ref(),
+            ),
+        ),
+    ];
+    fields.into_iter().find(|(_, is_overwritten)| *is_overwritten).map(|(name, _)| name)
 }
 
 fn validate(draft: &Draft, incident: &Incident, change: &IncidentChange) -> Result<(), Rejection> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::commands::new_incident;
 use crate::access::actor::Actor;
 use crate::analysis::summary::{Contribution, contributions};
-use crate::command::{CommandOutput, IncidentChange, NewIncident, Operation, StatusChange};
+use crate::command::{CommandOutput, ExpectedFields, IncidentChange, NewIncident, Operation, StatusChange};
 use crate::decide::amend_archived;
 use crate::decide::tests::world::World;
 use crate::event::EventAction;
@@ -345,4 +345,26 @@ fn retried_note_on_archived_incident_is_added_once() {
     assert_eq!(noted.incident.revision, archived.revision + 1);
     assert_eq!(amend(&noted.incident, &note).unwrap(), noted);
     assert!(amend(&archived, &Operation::Undo).is_err());
+}
+
+#[test]
+fn second_of_two_simultaneous_declarations_is_rejected_unless_they_agree() {
+    let mut world = World::new();
+    open(&mut world, None);
+    let expected =
+        ExpectedFields { title: first(&world).title, priority: None, lead: None, conference_bridge: None };
+    let declaration = |level, lead| {
+        Operation::UpdateIncidents(vec![IncidentChange {
+            priority: Some(Some(priority(&world, level))),
+            lead: Some(Some(world.user(lead))),
+            expected: Some(Box::new(expected.clone())),
+            ..IncidentChange::of(FIRST)
+        }])
+    };
+    let [winner, other_priority, other_lead] =
+        [declaration(1, "ann"), declaration(3, "ann"), declaration(1, "bob")];
+    world.accepts(Some("ann"), winner.clone());
+    world.rejects(Some("bob"), other_priority, "someone else has just changed the priority of #1");
+    world.rejects(Some("bob"), other_lead, "someone else has just changed the lead of #1");
+    world.accepts(Some("bob"), winner);
 }
