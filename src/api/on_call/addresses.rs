@@ -20,12 +20,20 @@ const REASONS_MAX: usize = 5;
 /// because not every user who can run the check may see them. Contact methods on channels outside `channels` are
 /// skipped, because nothing is sent through them yet.
 pub(crate) fn unusable(view: &View<'_>, channels: &BTreeSet<Channel>) -> Vec<Finding> {
-    let users = view.state.users.values();
-    let user_findings = |user| {
-        let found = methods(view, user, channels).into_iter().chain(all_failed(view, user, channels));
-        let found = found.chain(opted_out(view, user, channels));
-        found.chain(unverified(view, user, channels)).chain(time_zone(view, user)).collect::<Vec<_>>()
-    };
+    let mut user_findings = Vec::new();
+    let mut doubtful = Vec::new();
+    for user in view.state.users.values() {
+        for method in &user.contact_methods {
+            // Decrypting is the slowest step of the check, so both findings share it.
+            let Ok(address) = view.keyring.open(&user.key, &method.address) else { continue };
+            user_findings.extend(unusable_address(view, user, method, &address, channels));
+            doubtful.extend(doubtful_address(view, user, method, &address));
+        }
+        user_findings.extend(all_failed(view, user, channels));
+        user_findings.extend(opted_out(view, user, channels));
+        user_findings.extend(unverified(view, user, channels));
+        user_findings.extend(time_zone(view, user));
+    }
     let teams = view.state.team_channels.values().filter_map(|team| team_channel(view, team, channels));
     let forwards = view.state.forwards.values().filter_map(|forward| {
         let problem = crate::services::forwards::problem(view, forward)?;
@@ -36,35 +44,32 @@ pub(crate) fn unusable(view: &View<'_>, channels: &BTreeSet<Channel>) -> Vec<Fin
             format!("forward {}: {problem}", forward.name),
         ))
     });
-    users
-        .flat_map(|user| user_findings(user))
+    user_findings
+        .into_iter()
         .chain(unanswered_tests(view))
         .chain(teams)
-        .chain(doubtful_addresses(view))
+        .chain(doubtful)
+        .chain(doubtful_team_addresses(view))
         .chain(forwards)
         .chain(blocked_subscriptions(view))
         .collect()
 }
 
-/// Reports addresses that pass validation but will probably not work.
-fn doubtful_addresses(view: &View<'_>) -> Vec<Finding> {
+/// Reports an address that passes validation but will probably not work.
+fn doubtful_address(view: &View<'_>, user: &User, method: &ContactMethod, address: &str) -> Option<Finding> {
+    let warning = view.address_rules.address_warning(method.channel, address)?;
+    let summary = format!(
+        "user {}: contact method {}: {warning}; then run `pd user contact set {} {} ADDRESS`",
+        user.name,
+        method.label,
+        user_argument(view, user),
+        method.id
+    );
+    Some(finding(view.reference(user.id), "address_retired", WARNING, summary))
+}
+
+fn doubtful_team_addresses(view: &View<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for user in view.state.users.values() {
-        for method in &user.contact_methods {
-            let Ok(address) = view.keyring.open(&user.key, &method.address) else { continue };
-            let Some(warning) = view.address_rules.address_warning(method.channel, &address) else {
-                continue;
-            };
-            let summary = format!(
-                "user {}: contact method {}: {warning}; then run `pd user contact set {} {} ADDRESS`",
-                user.name,
-                method.label,
-                user_argument(view, user),
-                method.id
-            );
-            findings.push(finding(view.reference(user.id), "address_retired", WARNING, summary));
-        }
-    }
     for team in view.state.team_channels.values() {
         if let Some(warning) = view.address_warning(team.channel, &team.endpoint) {
             let summary = format!("team channel {}: {warning}", team.name);
@@ -165,6 +170,9 @@ fn opted_out(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Opti
     let usable = user.contact_methods.iter().filter(|method| channels.contains(&method.channel));
     let (blocked, others): (Vec<_>, Vec<_>) =
         usable.partition(|method| method.health.opted_out_at().is_some());
+    if blocked.is_empty() {
+        return None;
+    }
     let labels: Vec<_> = blocked.iter().take(REASONS_MAX).map(|method| &*method.label).collect();
     let summary = format!(
         "user {}: replied STOP, so the provider is blocking SMS to {}; text START from that phone, then \
@@ -174,8 +182,7 @@ fn opted_out(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Opti
         user_argument(view, user)
     );
     let severity = if others.is_empty() && is_needed(view, user) { PROBLEM } else { WARNING };
-    (!blocked.is_empty())
-        .then(|| finding(view.reference(user.id), "contact_method_opted_out", severity, summary))
+    Some(finding(view.reference(user.id), "contact_method_opted_out", severity, summary))
 }
 
 /// Reports new addresses whose owner has not entered the verification code that was sent to them.
@@ -192,37 +199,41 @@ fn unverified(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Opt
         channel => format!("{} ({channel})", method.label),
     };
     let names: Vec<String> = methods.take(REASONS_MAX).map(named).collect();
+    if names.is_empty() {
+        return None;
+    }
     let summary = format!(
         "user {}: unverified contact methods: {}; run `pd user test {}` to send a code, then `pd user verify`",
         user.name,
         names.join(", "),
         user_argument(view, user)
     );
-    (!names.is_empty())
-        .then(|| finding(view.reference(user.id), "contact_method_unverified", WARNING, summary))
+    Some(finding(view.reference(user.id), "contact_method_unverified", WARNING, summary))
 }
 
-fn methods(view: &View<'_>, user: &User, channels: &BTreeSet<Channel>) -> Vec<Finding> {
-    let found = user.contact_methods.iter().filter_map(|method| {
-        let problem = address_problem(view, user, method)?;
-        let summary = format!(
-            "user {}: cannot send to contact method {} ({}): {problem}",
-            user.name,
-            method.label,
-            method.channel.log_name()
-        );
-        let severity = if channels.contains(&method.channel) { PROBLEM } else { WARNING };
-        Some(finding(view.reference(user.id), "address_unusable", severity, summary))
-    });
-    found.collect()
+fn unusable_address(
+    view: &View<'_>,
+    user: &User,
+    method: &ContactMethod,
+    address: &str,
+    channels: &BTreeSet<Channel>,
+) -> Option<Finding> {
+    let problem = address_problem(view, user, method, address)?;
+    let summary = format!(
+        "user {}: cannot send to contact method {} ({}): {problem}",
+        user.name,
+        method.label,
+        method.channel.log_name()
+    );
+    let severity = if channels.contains(&method.channel) { PROBLEM } else { WARNING };
+    Some(finding(view.reference(user.id), "address_unusable", severity, summary))
 }
 
 /// Returns why nothing can be sent to this contact method and how to fix it, or `None` if it is usable.
-fn address_problem(view: &View<'_>, user: &User, method: &ContactMethod) -> Option<String> {
+fn address_problem(view: &View<'_>, user: &User, method: &ContactMethod, address: &str) -> Option<String> {
     let rules = view.address_rules;
-    let address = view.keyring.open(&user.key, &method.address).ok()?;
-    let Err(rejected) = rules.check_new(method.channel, &address, method.country_code) else {
-        return rules.blocked_reason(method.channel, &address);
+    let Err(rejected) = rules.check_new(method.channel, address, method.country_code) else {
+        return rules.blocked_reason(method.channel, address);
     };
     let user = user_argument(view, user);
     Some(format!(

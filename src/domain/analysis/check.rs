@@ -7,6 +7,7 @@
 //! Each cause is reported once, where it has the most impact. For example, a gap that leaves a whole policy
 //! uncovered is reported for the policy, but not for its levels or the schedule.
 
+use std::borrow::Cow;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 
-use super::conflicts::{Conflict, conflicts};
+use super::conflicts::{Conflict, by_conflict, double_bookings};
 use super::level::{self, RenderedSchedules, UnreachableCause};
 use crate::id::{LayerId, PolicyId, ScheduleId, ServiceId, UserId};
 use crate::on_call::policy::{EscalationPolicy, EscalationRule, Target};
@@ -168,7 +169,7 @@ pub fn check(state: &State, shifts: &RenderedSchedules, channels: &BTreeSet<Chan
     found.extend(overrides_running_out(state, shifts.range()));
     found.extend(services_without_source(state));
     found.extend(absent_layers(state, shifts));
-    found.extend(shift_conflicts(state, shifts, channels));
+    found.extend(shift_conflicts(state, shifts));
     found.sort_by_key(|finding| (!finding.is_problem(), rank(&finding.kind)));
     found
 }
@@ -297,18 +298,16 @@ fn absent_layers(state: &State, shifts: &RenderedSchedules) -> Vec<Finding> {
     found
 }
 
-fn shift_conflicts(state: &State, shifts: &RenderedSchedules, channels: &BTreeSet<Channel>) -> Vec<Finding> {
+/// Gaps and unreachable users are left to the other checks, which report them where they have the most impact.
+fn shift_conflicts(state: &State, shifts: &RenderedSchedules) -> Vec<Finding> {
     let mut found = Vec::new();
     for schedule in schedules_in_use(state).iter().filter_map(|id| state.schedules.get(id)) {
-        for (conflict, spans) in conflicts(state, schedule, &[shifts.range()], channels) {
-            let is_new = match conflict {
-                Conflict::TimeOff(_) | Conflict::OwnBackup { .. } => true,
-                // Both schedules have this conflict, so report it for only one of them.
-                Conflict::TwoLevels { other, .. } => schedule.id < other,
-                // These conflicts are reported by other checks, at the place where they have the most impact.
-                Conflict::Gap | Conflict::Unreachable(_) => false,
-            };
-            if is_new {
+        let shifts_of = |other| Some(Cow::Borrowed(shifts.of(other)));
+        let bookings = double_bookings(state, schedule.id, shifts.range(), shifts.of(schedule.id), shifts_of);
+        for (conflict, spans) in by_conflict(bookings) {
+            // Both schedules have a conflict between two levels, so report it for only one of them.
+            let is_mirrored = matches!(conflict, Conflict::TwoLevels { other, .. } if other <= schedule.id);
+            if !is_mirrored {
                 found.push(Finding {
                     kind: FindingKind::ShiftConflict { schedule: schedule.id, conflict },
                     urgencies: Urgency::BOTH.to_vec(),

@@ -1,5 +1,6 @@
 //! Finds conflicts in a schedule's shifts. Used both when shifts are changed and by `pd check`.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::id::{PolicyId, ScheduleId, UserId};
@@ -37,43 +38,67 @@ pub fn conflicts(
     channels: &BTreeSet<Channel>,
 ) -> BTreeMap<Conflict, Vec<Span>> {
     let resolved = state.resolve_schedule(schedule);
-    let others = state.schedules_on_other_levels(schedule.id);
-    let sole_users = sole_users_on_other_levels(state, schedule.id);
-    let mut found: BTreeMap<Conflict, Vec<Span>> = BTreeMap::new();
-    let mut add = |conflict, span| found.entry(conflict).or_default().push(span);
+    let mut found = Vec::new();
     for &range in ranges {
         let shifts = resolved.shifts(range);
-        for gap in gaps(&shifts, range) {
-            add(Conflict::Gap, gap);
-        }
+        found.extend(gaps(&shifts, range).into_iter().map(|gap| (Conflict::Gap, gap)));
         for Shift { span, on_call } in &shifts {
-            let Some(user) = state.users.get(&on_call.user) else { continue };
-            if !reachability(user, Urgency::High, channels).is_reachable() {
-                add(Conflict::Unreachable(user.id), *span);
-            }
-            // Skip regular layer shifts. A layer keeps a user on call during time off only if all of the layer's
-            // users are off, and that case is reported separately.
-            if !matches!(on_call.by, OnCallSource::Layer(_)) {
-                for overlap in state.absences.of(user.id).iter().filter_map(|absence| clip(*absence, *span)) {
-                    add(Conflict::TimeOff(user.id), overlap);
-                }
-                // A team lead who is the fixed backup for a rotation often has regular shifts in that rotation too,
-                // so this conflict is reported only for overrides and stand-ins.
-                for &(_, policy, level) in sole_users.iter().filter(|(sole, ..)| *sole == user.id) {
-                    add(Conflict::OwnBackup { user: user.id, policy, level }, *span);
-                }
+            if let Some(user) = state.users.get(&on_call.user)
+                && !reachability(user, Urgency::High, channels).is_reachable()
+            {
+                found.push((Conflict::Unreachable(user.id), *span));
             }
         }
-        for &(policy, other) in
-            others.iter().filter(|(_, other)| state.render_cost(*other, range) <= COST_MAX)
-        {
-            let Some(resolved) = state.resolve_schedule_by_id(other) else { continue };
-            for (user, overlap) in shared_shifts(&shifts, &resolved.shifts(range)) {
-                add(Conflict::TwoLevels { user, policy, other }, overlap);
-            }
+        let shifts_of = |other| Some(Cow::Owned(state.resolve_schedule_by_id(other)?.shifts(range)));
+        found.extend(double_bookings(state, schedule.id, range, &shifts, shifts_of));
+    }
+    by_conflict(found)
+}
+
+/// Returns when the users in `shifts` are also on time off or on another level. `shifts_of` returns another schedule's
+/// shifts in `range`, so that a caller who has rendered every schedule does not render them again.
+pub(super) fn double_bookings<'a>(
+    state: &State,
+    schedule: ScheduleId,
+    range: Span,
+    shifts: &[Shift],
+    shifts_of: impl Fn(ScheduleId) -> Option<Cow<'a, [Shift]>>,
+) -> Vec<(Conflict, Span)> {
+    let sole_users = sole_users_on_other_levels(state, schedule);
+    let mut found = Vec::new();
+    for &Shift { span, on_call } in shifts {
+        let user = on_call.user;
+        // Skip regular layer shifts. A layer keeps a user on call during time off only if all of the layer's users
+        // are off, and that case is reported separately.
+        if matches!(on_call.by, OnCallSource::Layer(_)) || !state.users.contains_key(&user) {
+            continue;
+        }
+        for overlap in state.absences.of(user).iter().filter_map(|absence| clip(*absence, span)) {
+            found.push((Conflict::TimeOff(user), overlap));
+        }
+        // A team lead who is the fixed backup for a rotation often has regular shifts in that rotation too, so this
+        // conflict is reported only for overrides and stand-ins.
+        for &(_, policy, level) in sole_users.iter().filter(|(sole, ..)| *sole == user) {
+            found.push((Conflict::OwnBackup { user, policy, level }, span));
         }
     }
-    found.into_iter().map(|(conflict, spans)| (conflict, merge_spans(spans))).collect()
+    for (policy, other) in state.schedules_on_other_levels(schedule) {
+        if state.render_cost(other, range) > COST_MAX {
+            continue;
+        }
+        for (user, overlap) in shared_shifts(shifts, &shifts_of(other).unwrap_or_default()) {
+            found.push((Conflict::TwoLevels { user, policy, other }, overlap));
+        }
+    }
+    found
+}
+
+pub(super) fn by_conflict(found: Vec<(Conflict, Span)>) -> BTreeMap<Conflict, Vec<Span>> {
+    let mut grouped: BTreeMap<Conflict, Vec<Span>> = BTreeMap::new();
+    for (conflict, span) in found {
+        grouped.entry(conflict).or_default().push(span);
+    }
+    grouped.into_iter().map(|(conflict, spans)| (conflict, merge_spans(spans))).collect()
 }
 
 /// Returns the levels that page a single fixed user. Only policies in which this schedule is the sole target of a

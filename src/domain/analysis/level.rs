@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::id::{ScheduleId, TeamId, UserId};
 use crate::on_call::policy::{DirectTarget, EscalationRule, Strategy, Target};
-use crate::on_call::schedule::join_by_user;
+use crate::on_call::schedule::{Shift, join_by_user};
 use crate::query::on_call::LayerAbsence;
 use crate::query::reachability::Reachability;
 use crate::span::{Span, intersects, merge_spans, minus};
@@ -14,6 +14,8 @@ use crate::state::State;
 #[derive(Clone, PartialEq, Debug)]
 pub struct RenderedSchedules {
     range: Span,
+    shifts: BTreeMap<ScheduleId, Vec<Shift>>,
+    /// The same shifts, with each user's consecutive ones joined.
     rendered: BTreeMap<ScheduleId, Vec<(Span, UserId)>>,
     /// For each schedule, the periods in which all users of a layer are absent.
     absent: BTreeMap<ScheduleId, Vec<LayerAbsence>>,
@@ -21,7 +23,7 @@ pub struct RenderedSchedules {
 
 impl RenderedSchedules {
     pub fn new(range: Span) -> Self {
-        Self { range, rendered: BTreeMap::new(), absent: BTreeMap::new() }
+        Self { range, shifts: BTreeMap::new(), rendered: BTreeMap::new(), absent: BTreeMap::new() }
     }
 
     pub fn range(&self) -> Span {
@@ -32,9 +34,15 @@ impl RenderedSchedules {
     pub fn render(&mut self, state: &State, id: ScheduleId) {
         if let Some(schedule) = state.schedules.get(&id) {
             let resolved = state.resolve_schedule(schedule);
-            self.rendered.insert(id, join_by_user(&resolved.shifts(self.range)));
+            let shifts = resolved.shifts(self.range);
+            self.rendered.insert(id, join_by_user(&shifts));
+            self.shifts.insert(id, shifts);
             self.absent.insert(id, resolved.all_absent(self.range));
         }
+    }
+
+    pub(super) fn of(&self, id: ScheduleId) -> &[Shift] {
+        self.shifts.get(&id).map_or(&[], Vec::as_slice)
     }
 
     /// Returns, for each schedule, the periods in which all users of a layer are absent.
