@@ -9,6 +9,7 @@ use futures_util::future::BoxFuture;
 use pd_base::clock::SharedClock;
 use pd_base::ids::SharedIds;
 use pd_base::time::Timestamp;
+use pd_channels::chat::ChatApp;
 use pd_channels::replies::Callbacks;
 use pd_domain::access::actor::Actor;
 use pd_domain::command::{CommandResult, Operation};
@@ -73,6 +74,7 @@ pub struct Deps {
     pub downloads: pd_channels::receivers::Downloads,
     /// The providers that forward users' replies.
     pub callbacks: Vec<Arc<dyn Callbacks>>,
+    pub chats: Vec<Arc<ChatApp>>,
     /// The notification providers for each channel. Delivery reports are passed on to them.
     pub providers: BTreeMap<Channel, Arc<pd_channels::Providers>>,
     /// Renders the metrics in the Prometheus text format.

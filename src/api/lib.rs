@@ -68,7 +68,7 @@ use crate::rest::context::Api;
 use crate::rest::dry_run;
 pub use crate::rest::error::Error;
 pub use crate::rest::paths::normalize_paths;
-use crate::server::{drills, email_relays, format, slo, status};
+use crate::server::{chat, drills, email_relays, format, slo, status};
 use crate::services::{
     change_events, enqueue, event_rules, forwards, grouping_settings, heartbeats, ingest, integrations,
     maintenance_windows, pagerduty_rules, route_dry_run, rule_backtest, simulate, webhooks,
@@ -173,6 +173,7 @@ fn routes_with_token() -> Routes {
         calendars::routes(),
         catalog::routes(),
         change_events::routes(),
+        chat::routes(),
         check::routes(),
         compat::routes(),
         configuration::routes(),

@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
-use axum::body::{Body, Bytes};
 use axum::extract::FromRequestParts;
-use http::{Request, header, request};
-use http_body_util::BodyExt as _;
+use http::{header, request};
 use pd_api::replies::incident_status::Reader;
 use pd_api::rest::auth::sha256_hex;
 use pd_api::rest::context::{Api, RequestContext};
 use pd_api::rest::error::Error;
+use pd_api::rest::in_process;
 use pd_base::address;
 use pd_base::kind::Kind;
 use pd_base::time::Timestamp;
@@ -20,8 +19,7 @@ use pd_domain::query::access::authorization::authorize_incident;
 use pd_domain::user::User;
 use pd_wire::endpoint::Call;
 use pd_wire::rest::reference::ReferenceInput;
-use serde::de::{DeserializeOwned, IgnoredAny};
-use tower::ServiceExt as _;
+use serde::de::DeserializeOwned;
 
 use super::frame::query;
 use crate::sign_in::browser::Browser;
@@ -106,31 +104,14 @@ impl AppContext {
     }
 
     /// Makes a request with this session's permissions.
-    pub(crate) async fn call<R: DeserializeOwned>(&self, call: Call<R>) -> Result<R, Error> {
-        let body = self.response_body(call.ignore_response()).await?;
-        serde_json::from_slice(if body.is_empty() { b"null" } else { &body })
-            .map_err(|error| Error::internal(error.to_string()))
-    }
-
-    async fn response_body(&self, call: Call<IgnoredAny>) -> Result<Bytes, Error> {
-        let internal = |error: &dyn ToString| Error::internal(error.to_string());
-        let pairs = Vec::from_iter(call.query.iter().map(|(param, value)| (param.name, value.as_str())));
-        let path = call.path + &query(&pairs);
-        let body = call.body.map(|body| body.to_string()).unwrap_or_default();
-        let mut request =
-            Request::builder().method(call.route.method).uri(&path).extension(Arc::clone(&self.cx.token));
-        request = request.header(header::CONTENT_TYPE, "application/json");
-        if let Some(host) = self.browser.header(header::HOST) {
-            request = request.header(header::HOST, host);
-        }
-        if let Some(id) = &self.form_id {
-            request = request.header("idempotency-key", sha256_hex(&format!("{id} {path} {body}")));
-        }
-        let request = request.body(Body::from(body)).map_err(|error| internal(&error))?;
-        let Ok(mut response) = self.browser.app.rest.clone().oneshot(request).await;
-        if let Some(error) = response.extensions_mut().remove::<Error>() {
-            return Err(error);
-        }
-        Ok(response.into_body().collect().await.map_err(|error| internal(&error))?.to_bytes())
+    pub(crate) async fn call<R: DeserializeOwned>(&self, mut call: Call<R>) -> Result<R, Error> {
+        call.key = self.form_id.as_ref().map(|id| {
+            let pairs = Vec::from_iter(call.query.iter().map(|(param, value)| (param.name, value.as_str())));
+            let body = call.body.as_ref().map(ToString::to_string).unwrap_or_default();
+            sha256_hex(&format!("{id} {}{} {body}", call.path, query(&pairs)))
+        });
+        let token = Arc::clone(&self.cx.token);
+        let host = self.browser.header(header::HOST).and_then(|host| host.to_str().ok());
+        in_process::call(&self.browser.app.rest, token, host, call).await
     }
 }

@@ -4,7 +4,7 @@ use pd_base::kind::Kind;
 use pd_channels::check_team_address;
 use pd_domain::command::desired::{Deletion, Desired, DesiredObject};
 use pd_domain::id::ObjectId;
-use pd_domain::notification::team_channel::TeamChannel;
+use pd_domain::notification::team_channel::{OnCallSync, TeamChannel};
 use pd_domain::on_call::schedule::Schedule;
 use pd_domain::query::privacy::placeholder_id;
 use pd_domain::user::team::Team;
@@ -35,6 +35,9 @@ impl ConfigObject for TeamChannel {
             secret,
             handoffs: self.handoffs.iter().map(|id| cx.name::<Schedule>(*id)).collect(),
             team: self.team.map(|id| cx.name::<Team>(id)),
+            on_call: self.on_call_schedules().iter().map(|id| cx.name::<Schedule>(*id)).collect(),
+            keep_topic: self.on_call.as_ref().is_some_and(|sync| sync.keep_topic),
+            user_group: self.on_call.as_ref().and_then(|sync| Some(sync.user_group.as_deref()?.to_owned())),
         }
     }
 
@@ -67,9 +70,12 @@ impl ConfigObject for TeamChannel {
         let team = team_channel.team.clone().or_else(|| Some(cx.name::<Team>(existing?.team?)));
         let team = team.filter(|name| !name.trim().is_empty());
         let placeholder = team.as_ref().map(|_| ObjectId::FIRST.into());
-        let object = Self::requested(&team_channel.name, channel, endpoint, Vec::new(), placeholder);
+        let followed = vec![ObjectId::FIRST.into(); team_channel.on_call.len()];
+        let on_call = OnCallSync::new(followed, team_channel.keep_topic, team_channel.user_group.as_deref());
+        let object = Self::requested(&team_channel.name, channel, endpoint, Vec::new(), placeholder, on_call);
         let mut references = Vec::from_iter(team.map(|name| (Kind::Team, name.trim().into())));
-        references.extend(team_channel.handoffs.iter().map(|name| (Kind::Schedule, name.trim().into())));
+        let schedules = team_channel.on_call.iter().chain(&team_channel.handoffs);
+        references.extend(schedules.map(|name| (Kind::Schedule, name.trim().into())));
         reader.push(path, Desired::Object(Box::new(DesiredObject { nth: 0, object, references })));
     }
 }

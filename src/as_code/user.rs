@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::kind::Kind;
-use pd_channels::{ContactAddress, check_address};
+use pd_channels::{ContactAddress, check_address, check_supported_by_all_servers};
 use pd_domain::command::NewContactMethod;
 use pd_domain::command::desired::{Deletion, Desired, DesiredNotificationRule, DesiredUser};
 use pd_domain::object::sealed::{Sealed, SealedKey};
@@ -242,8 +242,9 @@ impl Reader<'_> {
         let (parsed, stored) = match self.existing_method(existing, channel, &typed, method.country_code) {
             Some((parsed, stored)) => (parsed, Some(stored)),
             None => {
-                let rules = self.cx.address_rules;
+                let (rules, state) = (self.cx.address_rules, self.cx.state);
                 let parsed = self.field(path, "address", Some(&*typed), |text| {
+                    check_supported_by_all_servers(state, channel, text).map_err(String::from)?;
                     rules.check_new(channel, text, method.country_code).map_err(String::from)
                 })?;
                 let stored = existing.and_then(|user| self.method_by_address(user, channel, &parsed.address));

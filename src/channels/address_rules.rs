@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use pd_base::address::{AddressError, parsed_url};
+use pd_domain::state::State;
 use pd_domain::user::channel::Channel;
 
 use crate::receivers::AddressPolicy;
@@ -21,6 +22,28 @@ pub struct AddressRules {
     pub(crate) without_provider: BTreeSet<Channel>,
     /// The policy on which hosts may be contacted, for each channel whose addresses are URLs.
     pub(crate) policies: BTreeMap<Channel, AddressPolicy>,
+}
+
+/// Checks that a new address does not need a storage format that is not enabled yet. Until it is, a server of the
+/// previous release may have to page the address.
+///
+/// # Errors
+/// Returns an error for an email address on Slack, which such a server would take for a member ID.
+pub fn check_supported_by_all_servers(
+    state: &State,
+    channel: Channel,
+    text: &str,
+) -> Result<(), AddressError> {
+    if channel == Channel::Slack && text.contains('@') && !state.has_format_8() {
+        let fix = "use the member ID, or upgrade every server and run `pd store upgrade`";
+        return Err(AddressError::new(
+            text,
+            "a usable address",
+            "older servers cannot page it in Slack",
+            fix,
+        ));
+    }
+    Ok(())
 }
 
 impl AddressRules {

@@ -10,6 +10,7 @@ use pd_domain::user::channel::Channel;
 use pd_pipeline::notify::transport::{Message, Transport};
 
 use crate::Settings;
+use crate::chat::ChatApp;
 use crate::email::Email;
 use crate::preview::Preview;
 use crate::providers::Provider;
@@ -96,6 +97,7 @@ pub(crate) struct Connection {
     pub(crate) route: Route,
     pub(crate) callbacks: Vec<Arc<dyn Callbacks>>,
     pub(crate) polled: Vec<Arc<dyn Polled>>,
+    pub(crate) chat: Option<ChatApp>,
     /// Whether addresses must include a server URL. This is the case if no default server is configured.
     pub(crate) needs_url: bool,
     /// The policy on which hosts may be contacted. Set only for channels whose addresses are user-supplied URLs.
@@ -120,6 +122,6 @@ impl Connection {
     }
 
     pub(crate) fn with_route(route: Route) -> Self {
-        Self { route, callbacks: Vec::new(), polled: Vec::new(), needs_url: false, policy: None }
+        Self { route, callbacks: Vec::new(), polled: Vec::new(), chat: None, needs_url: false, policy: None }
     }
 }

@@ -10,6 +10,7 @@
 
 mod address_rules;
 mod buttons;
+pub mod chat;
 mod console;
 mod contact_address;
 mod content;
@@ -22,6 +23,7 @@ mod gateway;
 pub mod http_client;
 #[cfg(test)]
 mod loudness_tests;
+mod mattermost;
 mod message_template;
 pub mod ntfy;
 mod phone;
@@ -49,12 +51,13 @@ use pd_domain::user::channel::Channel;
 
 use self::driver::Driver;
 
-pub use self::address_rules::AddressRules;
+pub use self::address_rules::{AddressRules, check_supported_by_all_servers};
 pub use self::contact_address::{ContactAddress, check_address, check_team_address};
 pub use self::provider_client::read_secret;
 pub use self::providers::Providers;
 pub use self::proxy::Proxy;
 pub use self::settings::Settings;
+pub use self::slack::manifest as slack_manifest;
 pub use self::transports::{Error, Transports};
 
 /// All channels, in the order in which their configuration sections are read.

@@ -125,10 +125,16 @@ pub trait Callbacks: Send + Sync + 'static {
     /// Builds the response to a callback. `confirmations` has one text for each reply, telling its author the
     /// current status.
     fn respond(&self, callback: &Callback<'_>, confirmations: &[String]) -> CallbackResponse;
+
+    /// Runs the [chat request](crate::chat::Request) in a callback that [`Self::read`] has accepted, and builds the
+    /// response. Returns `None` if the callback has none.
+    fn run_chat_request<'a>(&'a self, _callback: &Callback<'_>) -> Option<BoxFuture<'a, CallbackResponse>> {
+        None
+    }
 }
 
 /// A provider that can be polled for replies, so that `pd` needs no public address.
-pub trait Polled: Send + Sync + 'static {
+pub trait Polled: Send + Sync {
     /// Returns the key under which the polling position and the process that owns the poller are stored.
     ///
     /// Returns `None` if every process polls. In that case, the provider must either deliver each reply to only one

@@ -8,7 +8,7 @@ use pd_domain::user::channel::Channel;
 use url::Url;
 
 use crate::driver::{Configured, Setup};
-use crate::{DRIVERS, Proxy, email, gateway, message_template, receivers, twilio};
+use crate::{DRIVERS, Proxy, email, gateway, mattermost, message_template, receivers, twilio};
 
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -21,6 +21,7 @@ pub struct Settings {
     pub twilio: Option<twilio::Settings>,
     /// The gateways, sorted by name.
     pub(crate) gateways: Vec<gateway::Settings>,
+    pub(crate) mattermost: Option<mattermost::Settings>,
     /// The channels that have their own configuration section.
     pub(crate) configured: BTreeMap<Channel, Configured>,
     /// Template files that replace the built-in message text.
@@ -41,6 +42,7 @@ impl Settings {
                 Channel::Email,
                 &mut templates,
             )),
+            mattermost: mattermost::Settings::read(&mut deliver.section("mattermost")),
             configured: BTreeMap::new(),
             templates,
         };

@@ -9,6 +9,7 @@ use pd_domain::user::channel::Channel;
 use pd_pipeline::notify::transport::{Message, Transport};
 use pd_wire::status;
 
+use crate::chat::ChatApp;
 use crate::driver::{Connection, Deps, Route, Setup};
 use crate::email::Email;
 use crate::gateway::Gateways;
@@ -21,10 +22,11 @@ use crate::{AddressRules, DRIVERS, Settings, console, driver_of, twilio};
 
 /// Why a channel cannot be used.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot send {} notifications: {reason}", channel.name())]
-pub struct Error {
-    channel: Channel,
-    reason: String,
+pub enum Error {
+    #[error("cannot send {} notifications: {reason}", channel.name())]
+    Channel { channel: Channel, reason: String },
+    #[error("cannot run Mattermost commands: {0}")]
+    Mattermost(String),
 }
 
 /// The transports of a process.
@@ -39,6 +41,8 @@ pub struct Transports {
     pub callbacks: Vec<Arc<dyn Callbacks>>,
     /// Providers that can be polled for replies.
     pub polled: Vec<Arc<dyn Polled>>,
+    /// The chat apps through which people work on incidents.
+    pub chats: Vec<Arc<ChatApp>>,
     templates: BTreeMap<Channel, MessageTemplate>,
     needs_ntfy_url: bool,
     policies: BTreeMap<Channel, AddressPolicy>,
@@ -47,7 +51,7 @@ pub struct Transports {
 impl Transports {
     pub fn new(settings: &Settings, clock: &SharedClock) -> Result<Self, Error> {
         settings.proxy.log();
-        let error = |channel| move |reason: String| Error { channel, reason };
+        let error = |channel| move |reason: String| Error::Channel { channel, reason };
         let email = settings
             .email
             .as_ref()
@@ -65,6 +69,11 @@ impl Transports {
             Gateways::new(&settings.gateways, &settings.proxy, clock).map_err(error(Channel::Gateway))?;
         providers.extend(gateways.providers());
         transports.callbacks.extend(gateways.callbacks());
+        if let Some(mattermost) = &settings.mattermost {
+            let (callbacks, app) = mattermost.connect(&settings.proxy, clock).map_err(Error::Mattermost)?;
+            transports.callbacks.push(callbacks);
+            transports.chats.push(Arc::new(app));
+        }
         for (channel, file) in &settings.templates {
             transports
                 .templates
@@ -85,6 +94,7 @@ impl Transports {
     fn add(&mut self, channel: Channel, connection: Connection, clock: &SharedClock) {
         self.callbacks.extend(connection.callbacks);
         self.polled.extend(connection.polled);
+        self.chats.extend(connection.chat.map(Arc::new));
         self.needs_ntfy_url |= connection.needs_url;
         self.policies.extend(connection.policy.map(|policy| (channel, policy)));
         let mut transport: Arc<dyn Transport> = match connection.route {
@@ -145,7 +155,8 @@ impl Transports {
     }
 
     /// Returns every configured provider with its last known problem. The list ends with an entry for each provider
-    /// whose replies cannot be fetched. Those entries use `answers` as the channel name.
+    /// whose replies cannot be fetched. Those entries use `answers` as the channel name. A chat app whose channels
+    /// or user groups are out of date gets an entry with the channel name `chat`.
     pub fn statuses(&self) -> Vec<status::Provider> {
         let relays =
             self.email.iter().flat_map(|email| email.relay_statuses()).map(|relay| status::Provider {
@@ -163,7 +174,16 @@ impl Transports {
                 todo: problem.todo.map(str::to_owned),
                 reported_at: None,
             });
-        relays.chain(self.provider_statuses()).chain(polls).collect()
+        let chats = self.chats.iter().filter_map(|app| {
+            Some(status::Provider {
+                channel: status::CHAT_CHANNEL.to_owned(),
+                name: app.label.to_lowercase(),
+                problem: Some(app.sync_problem.lock().clone()?),
+                todo: Some("pd keeps trying; pages are not affected".to_owned()),
+                reported_at: None,
+            })
+        });
+        relays.chain(self.provider_statuses()).chain(polls).chain(chats).collect()
     }
 
     /// Returns each provider's name, along with any problem that an administrator must fix. SMTP relays are

@@ -87,6 +87,9 @@ pub struct Safeguards {
     pub certificate_until: Option<String>,
 }
 
+/// The `channel` of a [`Provider`] entry that reports outdated chat channels or user groups, rather than failed pages.
+pub const CHAT_CHANNEL: &str = "chat";
+
 /// A notification provider, such as an SMTP relay or Twilio.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Provider {

@@ -1,5 +1,7 @@
 //! A test fixture that serves a bootstrapped installation through the real router.
 
+mod chat;
+
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -255,6 +257,7 @@ impl Fixture {
             email_relays: Arc::new(OneRelay),
             previews: Arc::new(Titles),
             callbacks: Vec::new(),
+            chats: Vec::new(),
             providers: Default::default(),
             metrics: Arc::new(|| "pd_up 1\n# EOF\n".to_owned()),
         };

@@ -11,6 +11,7 @@ mod analytics;
 mod as_code;
 mod audit;
 mod catalog;
+mod chat;
 mod client_compat;
 mod configuration;
 mod fixture;

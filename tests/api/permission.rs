@@ -233,12 +233,7 @@ fn access_table() -> String {
     let columns = [Access::Observe, Access::Respond, Access::Configure, Access::Administer];
     let mut paths: BTreeMap<&str, (Vec<Vec<String>>, Vec<String>)> = BTreeMap::new();
     for route @ Route { method, path, access, self_service, .. } in table().into_iter().chain(page_table()) {
-        let scope = match RoleScope::of(&route) {
-            RoleScope::Account => "",
-            RoleScope::Team => " (team)",
-            RoleScope::AccountAndTeam => " (both)",
-            RoleScope::Anywhere => " (any)",
-        };
+        let scope = scope_mark(&route);
         let (methods, own_data) = paths.entry(path).or_insert_with(|| (vec![Vec::new(); 4], Vec::new()));
         match columns.iter().position(|level| *level == access) {
             Some(column) => methods[column].push(format!("{method}{scope}")),
@@ -263,6 +258,28 @@ fn access_table() -> String {
         page += &line.replace("|  |", "| |").replace("|  |", "| |");
     }
     page
+}
+
+/// Renders the endpoint behind each chat command and button, and the role that it needs.
+fn chat_table() -> String {
+    let mut table = "| in chat | endpoint | role |\n|---|---|---|\n".to_owned();
+    for (name, route) in pd_chat::permissions() {
+        let mut role = format!("{}{}", route.access.role_name(), scope_mark(&route));
+        if let Some(SelfService::OwnPath(whose) | SelfService::CheckedByHandler(whose)) = route.self_service {
+            role += &format!("; any user for {whose}");
+        }
+        table += &format!("| {name} | `{} {}` | {role} |\n", route.method, route.path);
+    }
+    table
+}
+
+fn scope_mark(route: &Route) -> &'static str {
+    match RoleScope::of(route) {
+        RoleScope::Account => "",
+        RoleScope::Team => " (team)",
+        RoleScope::AccountAndTeam => " (both)",
+        RoleScope::Anywhere => " (any)",
+    }
 }
 
 /// Renders the role that a user has in a team, for each account role and each relation to the team.
@@ -295,7 +312,8 @@ fn permissions_reference_is_up_to_date() {
     let page = std::fs::read_to_string(&file).unwrap();
     let (before, rest) = page.split_once(BEGIN).unwrap();
     let (_, after) = rest.split_once(END).unwrap();
-    let fresh = format!("{before}{BEGIN}{}\n{}{END}{after}", team_role_table(), access_table());
+    let fresh =
+        format!("{before}{BEGIN}{}\n{}\n{}{END}{after}", team_role_table(), access_table(), chat_table());
     if std::env::var_os("PD_UPDATE_ACCESS").is_some() {
         std::fs::write(&file, &fresh).unwrap();
     }

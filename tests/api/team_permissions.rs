@@ -37,7 +37,7 @@ struct Account {
 
 impl Account {
     async fn new() -> Self {
-        let fixture = Fixture::new();
+        let fixture = Fixture::with_chat();
         let mut ids = BTreeMap::from([("services", fixture.first_id("services").await)]);
         ids.insert("users", create_user(&fixture, "pat", "user", None).await.0);
         ids.insert("colleague", create_user(&fixture, "sam", "user", None).await.0);

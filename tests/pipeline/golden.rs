@@ -126,6 +126,7 @@ fn incident_facts_replay_to_expected_state() {
             "8/paging-incidents.jsonl",
             "8/users-incidents.jsonl",
             "8/sources-incidents.jsonl",
+            "8/chat-incidents.jsonl",
         ],
         &JournalName::incidents(),
     );
@@ -149,6 +150,10 @@ fn incident_facts_replay_to_expected_state() {
     assert_eq!((state.audit.iter().count(), state.audit_total), (2, 2));
     assert_eq!((state.webhooks.len(), state.business_services.len(), state.tags.len()), (1, 1, 1));
     assert!(first.conference_bridge.is_some());
+    assert_eq!(
+        (state.incident_channels.len(), state.incident_of_conversation("C1")),
+        (1, Some(first.number))
+    );
     let restored = snapshot::restore(snapshot::records(&state));
     assert_eq!(restored, state);
 }
@@ -169,6 +174,7 @@ fn incident_snapshots_are_readable() {
     records.extend(lines("8/format-snapshot.jsonl"));
     records.extend(lines("8/outage-snapshot.jsonl"));
     records.extend(lines("8/sources-snapshot.jsonl"));
+    records.extend(lines("8/chat-snapshot.jsonl"));
     let parsed: Vec<snapshot::Record> = records.iter().map(|line| parse(line)).collect();
     let reencoded: Vec<Value> = parsed.iter().map(stored).collect();
     let before: Vec<Value> = records.iter().map(|line| parse(line)).collect();
@@ -176,6 +182,7 @@ fn incident_snapshots_are_readable() {
     let state = snapshot::restore(parsed.into_iter());
     assert_eq!((state.incidents_total, state.incidents.len(), state.users.len()), (3, 3, 1));
     assert_eq!((state.schedules.len(), state.round_robin.len(), state.feeds.len()), (1, 1, 1));
+    assert_eq!(state.incident_of_conversation("C1").map(|number| number.get()), Some(1));
     assert_eq!(state.late_updates[&1].message.as_ref(), "the cause was DNS");
     let deleted = state.resolve_schedule_by_id("PSCHED1".parse().unwrap()).unwrap();
     let former = deleted.on_call(Timestamp::from_millis(1_798_450_000_000)).unwrap().user;
@@ -255,6 +262,7 @@ fn commands_are_readable() {
         "8/users-commands.jsonl",
         "8/sources-commands.jsonl",
         "8/expected-commands.jsonl",
+        "8/chat-commands.jsonl",
     ]
     .iter()
     .flat_map(|file| lines(file))
@@ -262,6 +270,18 @@ fn commands_are_readable() {
     .collect();
     let operations: Vec<_> = commands.iter().map(|command| &command.operation).collect();
     assert_eq!(serialized_names(&operations), names(Operation::VARIANTS));
+}
+
+#[test]
+fn chat_commands_cover_every_incident_channel_change() {
+    let mut changes = Vec::new();
+    for line in lines("8/chat-commands.jsonl") {
+        if let Operation::ChangeIncidentChannel { change, .. } = parse::<Command>(&line).operation {
+            changes.push(change);
+        }
+    }
+    let variants = variant_names("src/domain/notification/incident_channel.rs", "IncidentChannelChange");
+    assert_eq!(serialized_names(&changes).len(), variants.len());
 }
 
 #[test]

@@ -41,7 +41,8 @@ class Call(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         method = self.path.rpartition("/")[2]
         calls = self.server.calls.setdefault(method, [])
-        calls.append(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
+        # `auth.test` has no body.
+        calls.append(json.loads(self.rfile.read(int(self.headers.get("Content-Length", 0))) or "{}"))
         channel = {"id": CONVERSATION} if method == "conversations.open" else CONVERSATION
         body = json.dumps({"ok": True, "channel": channel, "ts": f"1503435956.{len(calls):06}"}).encode()
         self.send_response(200)

@@ -51,6 +51,8 @@ const BOUNDARIES: &[(&str, &str, &[&str])] = &[
     ("src/pipeline/", "pd_store::", &["archive", "journal"]),
     ("src/api/", "pd_store::", &["archive", "journal"]),
     ("src/app/", "pd_store::", &["archive"]),
+    // Chat commands reach a platform only through the interfaces that all platforms share.
+    ("src/chat/", "pd_channels::", &["chat", "replies"]),
 ];
 
 /// The top-level modules of a crate, lowest layer first. Each module may import only from its own layer and lower
@@ -186,6 +188,14 @@ fn domain_crate_is_pure() {
 #[test]
 fn platform_specific_code_is_in_one_module() {
     assert_no_violations(sources("src").iter().flat_map(platform_specific).collect());
+}
+
+#[test]
+fn chat_layer_names_no_platform() {
+    assert_no_violations(sources("src/chat").iter().flat_map(chat_platform_mentions).collect());
+    for text in ["Channel::Slack", "fn slack_link() {}", "// As in Mattermost."] {
+        assert_eq!(chat_platform_mentions(&source("src/chat/x.rs", text)).len(), 1, "{text}");
+    }
 }
 
 #[test]
@@ -407,6 +417,13 @@ fn platform_specific(source: &Source) -> Vec<String> {
     let code = code(&source.text);
     let found = PLATFORM_SPECIFIC.iter().filter(|word| has_word(&code, word));
     found.map(|word| format!("{}: `{word}` belongs in {PLATFORM_MODULE}", source.path)).collect()
+}
+
+/// Returns a message for each chat platform that `source` names, even in a comment.
+fn chat_platform_mentions(source: &Source) -> Vec<String> {
+    let text = source.text.to_lowercase();
+    let found = ["slack", "mattermost"].into_iter().filter(|platform| text.contains(*platform));
+    found.map(|platform| format!("{}: code for `{platform}` belongs in src/channels", source.path)).collect()
 }
 
 /// Whether the text contains `word` other than as the prefix of a longer word. For example, `.await` does not match

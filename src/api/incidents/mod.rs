@@ -4,6 +4,7 @@ mod alerts;
 mod amend;
 pub mod briefing;
 pub mod change;
+mod channel;
 mod create;
 pub(crate) mod explanation;
 pub(crate) mod explanation_text;
@@ -59,6 +60,7 @@ pub(super) fn routes() -> Routes {
         .add(endpoints::DELETE_NOTE, notes::delete)
         .add(endpoints::SNOOZE_INCIDENTS, snooze::many)
         .add(endpoints::SNOOZE_INCIDENT, snooze::one)
+        .add(endpoints::REQUEST_INCIDENT_CHANNEL, channel::request)
         .add(endpoints::MERGE_INCIDENTS, merge::merge)
         .add(endpoints::REQUEST_RESPONDERS, responders::create)
         .add(endpoints::CANCEL_RESPONDER_REQUEST, responders::cancel)

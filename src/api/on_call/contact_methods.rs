@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use pd_channels::{ContactAddress, check_address};
+use pd_channels::{ContactAddress, check_address, check_supported_by_all_servers};
 use pd_domain::command::{ContactMethodChange, NewContactMethod, Operation};
 use pd_domain::id::ContactMethodId;
 use pd_domain::query::privacy::{address_placeholder, placeholder_id};
@@ -195,6 +195,7 @@ fn check_usable(
     text: &str,
     country_code: Option<u16>,
 ) -> Result<(), Error> {
-    let checked = cx.deps().settings.address_rules.check_new(channel, text, country_code);
+    let checked = check_supported_by_all_servers(&cx.state, channel, text)
+        .and_then(|()| cx.deps().settings.address_rules.check_new(channel, text, country_code));
     checked.map(drop).map_err(|error| Error::invalid(format!("contact_method.address: {error}")))
 }

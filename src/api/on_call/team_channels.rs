@@ -4,7 +4,7 @@ use pd_base::kind::Kind;
 use pd_channels::check_team_address;
 use pd_domain::command::Operation;
 use pd_domain::id::ObjectId;
-use pd_domain::notification::team_channel::TeamChannel;
+use pd_domain::notification::team_channel::{OnCallSync, TeamChannel};
 use pd_domain::query::privacy::placeholder_id;
 use pd_domain::state::subscribers::Subscriber as _;
 use pd_pipeline::keyring::endpoint::EndpointChange;
@@ -52,6 +52,9 @@ impl Resource for TeamChannel {
                 .collect(),
             handoffs: self.handoffs.iter().map(|id| view.reference(*id)).collect(),
             team: self.team.map(|team| view.reference(team)),
+            on_call: self.on_call_schedules().iter().map(|id| view.reference(*id)).collect(),
+            keep_topic: self.on_call.as_ref().is_some_and(|sync| sync.keep_topic),
+            user_group: self.on_call.as_ref().and_then(|sync| Some(sync.user_group.as_deref()?.to_owned())),
             health: ContactHealth {
                 blocked_reason: view
                     .blocked_reason(self.channel, &self.endpoint)
@@ -94,7 +97,16 @@ impl Editable for TeamChannel {
             Some(team) => team.map(|team| id_of("team_channel.team", &team)).transpose()?,
             None => old.and_then(|old| old.team),
         };
-        let object = Self::requested(name, channel, endpoint.map_err(Error::invalid)?, handoffs, team);
+        let schedules = match body.on_call {
+            Some(schedules) => ids_of("team_channel.on_call", schedules.iter())?,
+            None => old.map(|old| old.on_call_schedules().to_vec()).unwrap_or_default(),
+        };
+        let old_sync = old.and_then(|old| old.on_call.as_ref());
+        let keep_topic = body.keep_topic.or(old_sync.map(|sync| sync.keep_topic)).unwrap_or_default();
+        let user_group = body.user_group.as_deref().or(old_sync.and_then(|sync| sync.user_group.as_deref()));
+        let on_call = OnCallSync::new(schedules, keep_topic, user_group);
+        let object =
+            Self::requested(name, channel, endpoint.map_err(Error::invalid)?, handoffs, team, on_call);
         Ok(Operation::Save { id: old.map(|old| old.id), object })
     }
 }

@@ -1,4 +1,4 @@
-//! `/answers/NAME`: callbacks from providers, which carry users' replies and delivery reports.
+//! `/answers/NAME`: callbacks from providers, which carry users' replies, chat commands and delivery reports.
 
 use std::sync::Arc;
 
@@ -52,7 +52,10 @@ pub(crate) async fn receive(
             Err(error) => return Error::from(error).into_response(),
         }
     }
-    let response = provider.respond(&callback, &confirmations);
+    let response = match provider.run_chat_request(&callback) {
+        Some(running) => running.await,
+        None => provider.respond(&callback, &confirmations),
+    };
     let content_type = if response.content_type.is_empty() { "text/plain" } else { response.content_type };
     (StatusCode::OK, [(header::CONTENT_TYPE, content_type)], response.body).into_response()
 }

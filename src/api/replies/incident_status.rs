@@ -44,7 +44,7 @@ impl Reader {
 
     /// Returns a view, or `None` if the installation is not set up. The view omits private data, because the
     /// recipient may forward the message.
-    pub(super) fn view<'a>(
+    pub fn view<'a>(
         &'a self,
         deps: &'a Deps,
         state: &'a State,

@@ -37,7 +37,7 @@ const NO_ADMINISTRATOR_HINT: &str =
 pub(crate) async fn authorize(Extract(api): Extract<Arc<Api>>, mut request: Request, next: Next) -> Response {
     let state = api.deps.incidents.borrow().clone();
     let now = api.deps.clock.now();
-    // Requests from the web app carry their session as an extension. External requests cannot set extensions.
+    // Requests from the web app and from chat carry their token as an extension. External requests cannot set extensions.
     let session = request.extensions().get::<Arc<Token>>().cloned();
     let token = match session.map_or_else(|| authenticate(&state, request.headers(), now), Ok) {
         Ok(token) => token,

@@ -153,14 +153,14 @@ impl RequestContext {
     /// change.
     pub(crate) fn actor(&self) -> Result<Actor, Error> {
         if let Some(own) = self.token.user.filter(|_| self.access() < Access::Administer) {
-            return Ok(Actor { user: Some(own), token: Some(self.token.id) });
+            return Ok(Actor { user: Some(own), token: self.token.stored_id() });
         }
         let user = match (&self.requester, &self.from) {
             (Some(user), _) => Some(*user),
             (None, Some(email)) => Some(self.user_by_email(email).ok_or_else(|| Error::no_requester(email))?),
             (None, None) => self.token.user,
         };
-        Ok(Actor { user, token: Some(self.token.id) })
+        Ok(Actor { user, token: self.token.stored_id() })
     }
 
     pub fn access(&self) -> Access {

@@ -7,6 +7,7 @@ pub mod compute_pool;
 mod config_source;
 pub mod context;
 pub(crate) mod dry_run;
+pub mod in_process;
 pub(crate) mod listing;
 pub(crate) mod paths;
 pub(crate) mod ranges;

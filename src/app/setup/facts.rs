@@ -168,10 +168,16 @@ pub(super) fn window(cx: &AppContext, view: &View<'_>, window: &MaintenanceWindo
 
 pub(super) fn channel(view: &View<'_>, channel: &TeamChannel) -> Facts {
     let policies = some_of(view.state.policies.referrers(channel.id).map(|policy| &policy.name), NAMES_MAX);
+    let user_group = channel.on_call.as_ref().and_then(|sync| sync.user_group.as_ref());
     facts([
         ("Type", channel.channel.spec().label.to_owned()),
         ("Incidents of", if policies.is_empty() { "no escalation policy yet".to_owned() } else { policies }),
         ("Handoffs of", some_of(channel.handoffs.iter().map(|id| view.name(*id)), NAMES_MAX)),
+        (
+            "Shows who is on call for",
+            some_of(channel.on_call_schedules().iter().map(|id| view.name(*id)), NAMES_MAX),
+        ),
+        ("User group", user_group.map(|handle| format!("@{handle}")).unwrap_or_default()),
     ])
 }
 

@@ -5,11 +5,14 @@
 
 use pd_base::details::{Part, parts};
 use pd_domain::incident::Status;
+use pd_domain::notification::purpose::Purpose;
+use pd_domain::notification::recipient::Recipient;
 use pd_pipeline::notify::transport::{AboutIncident, Message};
 use serde_json::{Value, json};
 use url::{Host, Url};
 
 use crate::buttons::buttons_for;
+use crate::chat::{Button, ButtonTarget};
 use crate::content::{Content, IncidentContent, more};
 use crate::text::{cut, cut_bytes};
 
@@ -36,9 +39,23 @@ const TEXT_BYTES_MAX: usize = 4_000;
 const LINK_CHARS_MAX: usize = 75;
 const ALT_CHARS_MAX: usize = 200;
 
-/// Returns the text and blocks of a message. `has_buttons` is false if `pd` has no way to receive button presses.
+/// The buttons that `pd` can handle.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Buttons {
+    /// Slack has no way to deliver a press.
+    None,
+    /// Only those in direct messages, because the app may not find out who pressed one in a channel.
+    Personal,
+    All,
+}
+
+/// Returns the text and blocks of a message.
 /// Details are truncated before incidents are dropped, so that as many incidents as possible have buttons.
-pub(super) fn message(message: &Message, has_buttons: bool) -> Value {
+pub(super) fn message(message: &Message, available: Buttons) -> Value {
+    let has_buttons = match message.to.recipient {
+        Recipient::TeamChannel(_) => available == Buttons::All,
+        Recipient::User(_) | Recipient::Subscription(_) => available != Buttons::None,
+    };
     let content = Content::of(message);
     let render = |count, budget| json!(blocks(message, &content, has_buttons, count, budget));
     let fits = |blocks: &Value| blocks.to_string().len() <= BLOCKS_BYTES_MAX;
@@ -161,6 +178,10 @@ fn buttons(about: &AboutIncident, shown: &IncidentContent, has_buttons: bool) ->
             buttons_for(about.purpose).iter().filter(|option| is_new || option.choice != "acknowledge");
         buttons.extend(choices.map(|option| button(option.choice, option.label, token)));
     }
+    if has_buttons && about.purpose == Purpose::Post {
+        let target = ButtonTarget { incident: about.id.clone(), level: about.incident.escalation.level };
+        buttons.extend(shared_buttons(Button::offered_for(&about.incident), &target));
+    }
     if let Some(first) = buttons.first_mut() {
         first["style"] = json!("primary");
     }
@@ -168,7 +189,37 @@ fn buttons(about: &AboutIncident, shown: &IncidentContent, has_buttons: bool) ->
     buttons
 }
 
-fn actions(buttons: &[Value]) -> Value {
+/// Returns buttons that act as whoever presses them.
+pub(super) fn shared_buttons(buttons: &[Button], target: &ButtonTarget) -> Vec<Value> {
+    let value = format!("{} {}", target.incident, target.level);
+    buttons.iter().map(|shared| button(&button_id(*shared), shared.label(), &value)).collect()
+}
+
+pub(super) fn button_id(button: Button) -> String {
+    format!("incident_{}", <&str>::from(button))
+}
+
+pub(super) fn read_button_value(value: &str) -> Option<ButtonTarget> {
+    let (incident, level) = value.split_once(' ')?;
+    Some(ButtonTarget { incident: incident.to_owned(), level: level.parse().ok()? })
+}
+
+/// Returns a reply for an incident's thread. The thread's first message has the details and the buttons.
+pub(super) fn thread_reply(message: &Message) -> Value {
+    let content = Content::of(message);
+    let mut blocks = Vec::new();
+    let mut entries: Vec<_> = message.about().iter().zip(&content.incidents).collect();
+    // The resolution goes last.
+    entries.sort_by_key(|(about, _)| !super::threads::is_status_update(about));
+    for (_, incident) in entries.into_iter().take(INCIDENTS_MAX) {
+        let heading = format!("#{} {}{}", incident.number, incident.kind, incident.title);
+        let text = content.custom.as_deref().or(incident.why.as_deref()).unwrap_or_default();
+        blocks.push(section(format!("{}\n{text}", cut(&heading, HEADER_CHARS_MAX, "…")).trim_end()));
+    }
+    json!({"text": escape(&content.headline), "blocks": blocks})
+}
+
+pub(super) fn actions(buttons: &[Value]) -> Value {
     json!({"type": "actions", "elements": buttons})
 }
 

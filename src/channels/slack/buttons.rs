@@ -1,9 +1,10 @@
-//! Handles button presses, which Slack sends as signed requests.
+//! Verifies Slack's signed requests, and handles the buttons in direct messages. `requests` handles the rest.
 //!
 //! Slack waits three seconds for a response, and `pd` responds only after the choice is persisted. If that takes
 //! too long, Slack shows a warning to the user who pressed the button and does not retry. The choice still takes
 //! effect, and the message is then updated to show it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,7 +19,9 @@ use tokio::sync::{Mutex, mpsc};
 use url::form_urlencoded;
 
 use super::blocks::escape;
+use super::requests::{self, Requests};
 use crate::Proxy;
+use crate::chat::Action;
 use crate::provider_client::ProviderClient;
 use crate::replies::{Awaited, Callback, CallbackError, CallbackResponse, Callbacks, Poll, Polled, Received};
 
@@ -33,12 +36,13 @@ pub(super) struct Buttons {
     /// The secret with which Slack signs its requests. Never logged.
     signing_secret: String,
     replies: Arc<Replies>,
+    requests: Arc<Requests>,
     clock: SharedClock,
 }
 
 impl Buttons {
-    pub(super) fn new(signing_secret: String, replies: Arc<Replies>, clock: SharedClock) -> Self {
-        Self { signing_secret, replies, clock }
+    pub(super) fn new(signing_secret: String, requests: Arc<Requests>, clock: SharedClock) -> Self {
+        Self { signing_secret, replies: Arc::clone(&requests.replies), requests, clock }
     }
 
     fn has_valid_signature(&self, callback: &Callback<'_>) -> bool {
@@ -66,6 +70,14 @@ impl Callbacks for Buttons {
     }
 
     fn read(&self, callback: &Callback<'_>) -> Result<Vec<Received>, CallbackError> {
+        // Slack checks the certificate with an unsigned request, which must not have any other effect.
+        if form_urlencoded::parse(callback.body).any(|(name, _)| name == "ssl_check") {
+            return if payload(callback.body).is_none() {
+                Ok(Vec::new())
+            } else {
+                Err(CallbackError::Forged)
+            };
+        }
         if !self.has_valid_signature(callback) {
             return Err(CallbackError::Forged);
         }
@@ -81,11 +93,29 @@ impl Callbacks for Buttons {
         replies.chain(Reply::rejection(&payload)).for_each(|reply| self.replies.queue(reply));
         CallbackResponse::default()
     }
+
+    fn run_chat_request<'a>(&'a self, callback: &Callback<'_>) -> Option<BoxFuture<'a, CallbackResponse>> {
+        let request = requests::read(&payload(callback.body)?)?;
+        let is_command = matches!(request.action, Action::Command { .. });
+        Some(Box::pin(async move {
+            match self.requests.run(request, is_command).await {
+                Some(message) => {
+                    CallbackResponse { content_type: "application/json", body: message.to_string() }
+                }
+                None => CallbackResponse::default(),
+            }
+        }))
+    }
 }
 
+/// Returns an interaction's payload. A slash command has none, so its form fields are returned as an object, which is
+/// how Socket Mode delivers them.
 fn payload(body: &[u8]) -> Option<Value> {
-    let (_, payload) = form_urlencoded::parse(body).find(|(name, _)| name == "payload")?;
-    serde_json::from_str(&payload).ok()
+    let fields: BTreeMap<_, _> = form_urlencoded::parse(body).collect();
+    match fields.get("payload") {
+        Some(payload) => serde_json::from_str(payload).ok(),
+        None => fields.contains_key("command").then(|| json!(fields)),
+    }
 }
 
 /// Returns the choices in a payload, or an empty list if the button was pressed outside a direct message.
@@ -117,8 +147,8 @@ fn choices(payload: &Value) -> Vec<Received> {
 /// An ephemeral message, which only the user who pressed a button can see.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Reply {
-    url: String,
-    text: String,
+    pub(super) url: String,
+    pub(super) message: Value,
 }
 
 impl Reply {
@@ -126,10 +156,9 @@ impl Reply {
     /// with an incident number only reports the action taken, and the updated message already shows that.
     pub(super) fn new(payload: &Value, confirmation: &str) -> Option<Self> {
         let url = payload["response_url"].as_str()?.to_owned();
-        confirmation
-            .lines()
-            .any(|line| !line.starts_with('#'))
-            .then(|| Self { url, text: escape(confirmation) })
+        let message =
+            json!({"response_type": "ephemeral", "replace_original": false, "text": escape(confirmation)});
+        confirmation.lines().any(|line| !line.starts_with('#')).then_some(Self { url, message })
     }
 
     /// Returns a reply that explains why a choice made outside a direct message was ignored.
@@ -158,15 +187,14 @@ impl Replies {
     }
 
     /// Queues a reply, or drops it if the queue is full.
-    fn queue(&self, reply: Reply) {
+    pub(super) fn queue(&self, reply: Reply) {
         if self.sender.try_send(reply).is_err() {
             tracing::warn!("Slack reply queue is full; dropping a reply");
         }
     }
 
     pub(super) async fn send(&self, reply: Reply) {
-        let body = json!({"response_type": "ephemeral", "replace_original": false, "text": reply.text});
-        let request = self.client.http().post(&reply.url).json(&body);
+        let request = self.client.http().post(&reply.url).json(&reply.message);
         match self.client.send(request).await {
             Ok(response) if response.status.is_success() => {}
             Ok(response) => tracing::warn!(status = %response.status, "Slack rejected a reply"),
@@ -200,9 +228,10 @@ impl Polled for Replies {
 #[expect(clippy::unwrap_used, reason = "a test")]
 mod tests {
     use http::HeaderMap;
-    use pd_base::clock::{Clock, SystemClock};
+    use pd_base::clock::Clock;
 
     use super::*;
+    use crate::slack::web_api::WebApi;
 
     /// Uses the example signature and timestamp from Slack's documentation.
     #[test]
@@ -226,19 +255,23 @@ mod tests {
                     &trigger_id=398738663015.47445629121.803a0bc887a14d10d2c447fce8b6703c";
         let signature = "v0=a2114d57b48eac39b9ad189dd8316235a7b4a8d21a10bd27519666489c69b503";
         let read = |now: i64, at: &str, signature: &str, body: &str| {
-            let replies = Replies::new(POLL_TIME, &Proxy::default(), Arc::new(SystemClock::new())).unwrap();
+            let clock: SharedClock = Arc::new(FixedClock(now));
+            let url = "http://127.0.0.1:1/api".parse().unwrap();
+            let api = WebApi::new(&url, String::new(), POLL_TIME, &Proxy::default(), Arc::clone(&clock));
+            let replies = Replies::new(POLL_TIME, &Proxy::default(), Arc::clone(&clock)).unwrap();
+            let requests = Requests::new(Arc::new(api.unwrap()), replies, &clock);
             let secret = "8f742231b10e8888abcd99yyyzzz85a5".to_owned();
-            let buttons = Buttons::new(secret, Arc::new(replies), Arc::new(FixedClock(now)));
+            let buttons = Buttons::new(secret, Arc::new(requests), clock);
             let mut headers = HeaderMap::new();
             headers.insert("x-slack-request-timestamp", at.parse().unwrap());
             headers.insert("x-slack-signature", signature.parse().unwrap());
             buttons.read(&Callback { url: "", headers: &headers, body: body.as_bytes() })
         };
         let at = 1_531_420_618;
-        // The signature is valid, but the request is not a button press.
-        let invalid = Err(CallbackError::Invalid("`payload` is missing or is not JSON".to_owned()));
-        assert_eq!(read(at, "1531420618", signature, body), invalid);
-        assert_eq!(read(at + 300, "1531420618", signature, body), invalid);
+        assert_eq!(read(at, "1531420618", signature, body), Ok(Vec::new()));
+        assert_eq!(read(at + 300, "1531420618", signature, body), Ok(Vec::new()));
+        assert_eq!(read(at, "", "", "ssl_check=1&token=x"), Ok(Vec::new()));
+        assert_eq!(read(at, "", "", &format!("ssl_check=1&{body}")), Err(CallbackError::Forged));
         for (now, sent, signature, body) in [
             (at + 301, "1531420618", signature, body),
             (at - 301, "1531420618", signature, body),

@@ -1,19 +1,25 @@
-//! Sends messages to members of a Slack workspace, and updates them later.
+//! Sends messages to members and channels of a Slack workspace, and updates them later.
 //!
 //! Slack does not deduplicate requests. After a server error or a missing response, the message may have been
 //! delivered, so the outcome is unknown.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use pd_base::clock::SharedClock;
 use pd_base::mutex::Mutex;
-use pd_domain::notification::purpose::Purpose;
-use pd_pipeline::notify::transport::{Message, Outcome, Transport, UpdateOutcome};
+use pd_domain::notification::recipient::Recipient;
+use pd_pipeline::notify::transport::{Message, Outcome, Transport, UNCONFIRMED_POST, UpdateOutcome};
 use serde_json::{Value, json};
 
-use super::blocks;
+use super::blocks::{self, Buttons};
+use super::directory::Directory;
+use super::methods::UPDATE;
+use super::pacing::{Pace, Pacer};
+use super::requests::Requests;
+use super::threads::{self, is_status_update};
 use super::web_api::{CallError, WebApi, is_about_content};
 
 /// The interval that Slack requires between messages in one conversation.
@@ -22,14 +28,17 @@ const MESSAGE_INTERVAL: Duration = Duration::from_secs(1);
 const WAIT_MAX: Duration = Duration::from_secs(4);
 /// The character between the conversation ID and Slack's message ID in a receipt. Only messages that may be updated
 /// later use this separator.
-const SEPARATOR: char = ':';
+pub(super) const SEPARATOR: char = ':';
 /// Maximum number of cached conversation IDs.
 const CONVERSATIONS_MAX: usize = 10_000;
 
 pub(super) struct Messenger {
-    api: WebApi,
+    api: Arc<WebApi>,
+    directory: Arc<Directory>,
     /// Whether `pd` can receive button presses.
     has_buttons: bool,
+    /// Paces updates, and posts in team channels.
+    pacer: Arc<Pacer>,
     rate_limiter: RateLimiter,
     /// Caches the ID of the app's conversation with each member.
     conversations: Mutex<BTreeMap<String, String>>,
@@ -37,10 +46,12 @@ pub(super) struct Messenger {
 }
 
 impl Messenger {
-    pub(super) fn new(api: WebApi, has_buttons: bool, clock: SharedClock) -> Self {
+    pub(super) fn new(requests: &Requests, pacer: Arc<Pacer>, has_buttons: bool, clock: SharedClock) -> Self {
         Self {
-            api,
+            api: Arc::clone(&requests.api),
+            directory: Arc::clone(&requests.directory),
             has_buttons,
+            pacer,
             rate_limiter: RateLimiter::default(),
             conversations: Mutex::default(),
             clock,
@@ -49,26 +60,60 @@ impl Messenger {
 
     /// Posts a message. Returns a receipt that consists of the conversation ID and Slack's message ID.
     async fn post(&self, message: &Message) -> Result<String, Outcome> {
-        let now = self.clock.monotonic();
-        let wait =
-            self.rate_limiter.reserve(&message.to.address, now).map_err(|after| Outcome::Deferred {
-                reason: "Slack allows only one message per second to each user".to_owned(),
-                after,
-            })?;
-        self.clock.sleep(wait).await;
+        let thread = threads::thread_of(&self.api, message).await?;
+        self.wait_for_turn(&message.to.address).await?;
         let conversation = self.conversation(&message.to.address).await?;
-        let target =
+        let mut target =
             json!({"channel": conversation, "unfurl_links": false, "unfurl_media": false, "mrkdwn": false});
+        if let Some(thread) = &thread {
+            target["thread_ts"] = json!(thread);
+        }
         let posted = self.call_with_fallback("chat.postMessage", &target, message).await?;
         let (Some(conversation), Some(message_id)) = (posted["channel"].as_str(), posted["ts"].as_str())
         else {
             return Err(Outcome::Unknown { reason: "Slack did not return a message ID".to_owned() });
         };
-        let is_update =
-            message.about().iter().any(|about| matches!(about.purpose, Purpose::StatusUpdate { .. }));
-        // A status update must never be edited, so its receipt uses a separator that `update` does not recognize.
-        let separator = if is_update { ' ' } else { SEPARATOR };
-        Ok(format!("{conversation}{separator}{message_id}"))
+        if thread.is_some() || message.about().iter().any(is_status_update) {
+            // These must never be edited, so their receipt uses a separator that `update` does not recognize.
+            return Ok(format!("{conversation} {message_id}"));
+        }
+        Ok(editable_receipt(conversation, message_id))
+    }
+
+    /// Replaces a message's content. `known` has the IDs of its conversation and of the message, if they were recorded.
+    async fn edit(&self, known: Option<(&str, &str)>, message: &Message) -> Result<(), CallError> {
+        let target = match known {
+            Some((conversation, message_id)) => json!({"channel": conversation, "ts": message_id}),
+            None => match threads::find_post(&self.api, message).await? {
+                Some(message_id) => json!({"channel": message.to.address, "ts": message_id}),
+                None => return Ok(()),
+            },
+        };
+        self.call_with_fallback("chat.update", &target, message).await.map(drop)
+    }
+
+    async fn wait_for_turn(&self, address: &str) -> Result<(), Outcome> {
+        let deferred = |after| Outcome::Deferred {
+            reason: "Slack allows only one message per second in each conversation".to_owned(),
+            after,
+        };
+        // A post does not wait, because it would keep other channels' posts waiting as well.
+        if super::is_channel(address) {
+            return self.pacer.take(address, Pace::MESSAGES).map_err(deferred);
+        }
+        let wait = self.rate_limiter.reserve(address, self.clock.monotonic()).map_err(deferred)?;
+        self.clock.sleep(wait).await;
+        Ok(())
+    }
+
+    fn buttons(&self) -> Buttons {
+        if !self.has_buttons {
+            Buttons::None
+        } else if self.api.may_have_scope("users:read") && self.api.may_have_scope("users:read.email") {
+            Buttons::All
+        } else {
+            Buttons::Personal
+        }
     }
 
     /// Calls `method` with the message's blocks and the fields of `target`. Falls back to short plain text if Slack
@@ -83,7 +128,16 @@ impl Messenger {
             target.as_object().into_iter().flatten().for_each(|(name, value)| body[name] = value.clone());
             body
         };
-        match self.api.call(method, &with_target(blocks::message(message, self.has_buttons))).await {
+        let is_reply = target["thread_ts"].is_string();
+        let mut content =
+            if is_reply { blocks::thread_reply(message) } else { blocks::message(message, self.buttons()) };
+        let is_post = matches!(message.to.recipient, Recipient::TeamChannel(_))
+            && !is_reply
+            && !message.about().iter().any(is_status_update);
+        if let Some(marker) = threads::marker(message.about()).filter(|_| is_post) {
+            content["blocks"][0]["block_id"] = json!(marker);
+        }
+        match self.api.call(method, &with_target(content)).await {
             Err(CallError::Rejected { error, .. }) if is_about_content(&error) => {
                 tracing::warn!(%error, "Slack rejected a message; falling back to a short plain-text version");
                 self.api.call(method, &with_target(blocks::short(message))).await
@@ -94,31 +148,62 @@ impl Messenger {
 
     /// Returns the ID of the app's conversation with a member, opening the conversation if necessary. A channel ID
     /// is returned unchanged, because it is already a conversation ID.
-    async fn conversation(&self, member: &str) -> Result<String, Outcome> {
-        if super::is_channel(member) {
-            return Ok(member.to_owned());
+    async fn conversation(&self, address: &str) -> Result<String, Outcome> {
+        if super::is_channel(address) {
+            return Ok(address.to_owned());
         }
+        let member = self.member_id(address).await?;
         let known = || self.conversations.lock();
-        if let Some(conversation) = known().get(member) {
+        if let Some(conversation) = known().get(&member) {
             return Ok(conversation.clone());
         }
-        let unavailable = |reason| Outcome::Retry { reason, after: None, todo: None };
-        let opened = self.api.call("conversations.open", &json!({"users": member})).await;
-        let opened = opened.map_err(|error| match error.into() {
-            // No message has been sent yet, so retrying is safe.
-            Outcome::Unknown { reason } => unavailable(reason),
-            outcome => outcome,
-        })?;
+        let opened =
+            self.api.call("conversations.open", &json!({"users": member})).await.map_err(before_sending)?;
         let Some(conversation) = opened["channel"]["id"].as_str() else {
-            return Err(unavailable("Slack did not return a conversation ID".to_owned()));
+            let reason = "Slack did not return a conversation ID".to_owned();
+            return Err(Outcome::Retry { reason, after: None, todo: None });
         };
         let mut known = known();
         if known.len() >= CONVERSATIONS_MAX {
             known.clear();
         }
-        known.insert(member.to_owned(), conversation.to_owned());
+        known.insert(member, conversation.to_owned());
         Ok(conversation.to_owned())
     }
+
+    /// Returns the member ID for a contact method's address, which is either that ID or an email address.
+    async fn member_id(&self, address: &str) -> Result<String, Outcome> {
+        if !address.contains('@') {
+            return Ok(address.to_owned());
+        }
+        if let Some(Some(member)) = self.directory.known(address) {
+            return Ok(member.id);
+        }
+        let permanent = |reason: &str| Outcome::Permanent { reason: reason.to_owned() };
+        match self.directory.find(address).await {
+            Ok(Some(member)) => Ok(member.id),
+            Ok(None) => {
+                Err(permanent("no Slack member has this email address; use the one in the Slack profile"))
+            }
+            // Pages to member IDs still work, so this is no failure of the provider.
+            Err(error) if error.code() == "missing_scope" => {
+                Err(permanent(&error.for_chat("users:read.email").to_string()))
+            }
+            Err(error) => Err(before_sending(error)),
+        }
+    }
+}
+
+/// Converts the error of a call that precedes the message. Retrying is safe, whatever became of that call.
+pub(super) fn before_sending(error: CallError) -> Outcome {
+    match error.into() {
+        Outcome::Unknown { reason } => Outcome::Retry { reason, after: None, todo: None },
+        outcome => outcome,
+    }
+}
+
+pub(super) fn editable_receipt(conversation: &str, message_id: &str) -> String {
+    format!("{conversation}{SEPARATOR}{message_id}")
 }
 
 impl Transport for Messenger {
@@ -133,13 +218,14 @@ impl Transport for Messenger {
 
     fn update<'a>(&'a self, receipt: &'a str, message: &'a Message) -> BoxFuture<'a, UpdateOutcome> {
         Box::pin(async move {
-            let Some((conversation, message_id)) = receipt.split_once(SEPARATOR) else {
+            let known = receipt.split_once(SEPARATOR);
+            if known.is_none() && !receipt.starts_with(UNCONFIRMED_POST) {
                 return UpdateOutcome::Done;
-            };
-            let target = json!({"channel": conversation, "ts": message_id});
-            let Err(error) = self.call_with_fallback("chat.update", &target, message).await else {
-                return UpdateOutcome::Done;
-            };
+            }
+            if let Err(after) = self.pacer.take(UPDATE.name, UPDATE.pace) {
+                return UpdateOutcome::Retry { after: Some(after) };
+            }
+            let Err(error) = self.edit(known, message).await else { return UpdateOutcome::Done };
             match error.into() {
                 Outcome::Retry { after, todo: None, .. } => UpdateOutcome::Retry { after },
                 Outcome::Deferred { after, .. } => UpdateOutcome::Retry { after: Some(after) },

@@ -1,4 +1,5 @@
-//! Receives button presses without a public address, over a WebSocket that `pd` opens (Slack's Socket Mode).
+//! Receives button presses and commands without a public address, over a WebSocket that `pd` opens (Slack's Socket
+//! Mode).
 //!
 //! Several processes may each have a connection. Slack delivers each button press only once.
 
@@ -7,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
 use futures_util::{SinkExt as _, StreamExt as _};
 use http::StatusCode;
 use pd_base::clock::{SharedClock, within};
@@ -21,9 +23,11 @@ use tokio_tungstenite::tungstenite::handshake::client::generate_key;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 
-use super::buttons::{Replies, Reply, pressed};
+use super::buttons::{Reply, pressed};
+use super::requests::{self, Requests};
 use super::web_api::{CallError, WebApi};
 use crate::Proxy;
+use crate::chat::Request;
 use crate::http_client::causes;
 use crate::poll_backoff::PollPause;
 use crate::replies::{Awaited, Poll, PollProblem, Polled, Received};
@@ -54,7 +58,7 @@ pub(super) struct Socket {
     /// A Web API client that uses the app-level token.
     api: WebApi,
     http: Client,
-    replies: Replies,
+    requests: Arc<Requests>,
     timeout: Duration,
     clock: SharedClock,
     connection: Mutex<Connection>,
@@ -68,6 +72,8 @@ struct Connection {
     received: u64,
     /// The envelopes that have not been acknowledged yet, keyed by choice ID.
     envelopes: BTreeMap<String, Value>,
+    /// The chat requests in progress. Each yields its envelope's acknowledgment, and none delays the next envelope.
+    running: FuturesUnordered<BoxFuture<'static, Message>>,
     /// The monotonic time at which the socket will be considered stable, or `None` if it is already stable.
     stable_at: Option<Duration>,
     /// Whether a connection has closed and no later connection has become stable yet.
@@ -78,6 +84,7 @@ impl Socket {
     /// Creates a Socket Mode client without connecting yet. Fails if the system's certificates cannot be read.
     pub(super) fn new(
         api: WebApi,
+        requests: Arc<Requests>,
         timeout: Duration,
         proxy: &Proxy,
         clock: SharedClock,
@@ -88,9 +95,8 @@ impl Socket {
             .redirect(redirect::Policy::none())
             .build()
             .map_err(|error| error.to_string())?;
-        let replies = Replies::new(timeout, proxy, Arc::clone(&clock))?;
         let pause = PollPause::new("slack", Arc::clone(&clock)).with_pause_min(PAUSE_MIN);
-        Ok(Self { api, http, replies, timeout, clock, connection: Mutex::default(), pause })
+        Ok(Self { api, http, requests, timeout, clock, connection: Mutex::default(), pause })
     }
 
     async fn open(&self) -> Result<WebSocketStream<Upgraded>, String> {
@@ -123,7 +129,8 @@ impl Socket {
 
     /// Reads until a user presses a button. After an error, the connection must be dropped.
     async fn read(&self, connection: &mut Connection) -> Result<Vec<Received>, Disconnect> {
-        let Connection { socket, received: message_count, envelopes, stable_at, has_closed } = connection;
+        let Connection { socket, received: message_count, envelopes, running, stable_at, has_closed } =
+            connection;
         let socket = match socket {
             Some(socket) => socket,
             None => {
@@ -138,11 +145,22 @@ impl Socket {
             self.pause.succeeded();
         };
         loop {
-            let message = match *stable_at {
-                Some(at) => {
-                    within(&*self.clock, at.saturating_sub(self.clock.monotonic()), socket.next()).await
+            let receive = async {
+                match *stable_at {
+                    Some(at) => {
+                        within(&*self.clock, at.saturating_sub(self.clock.monotonic()), socket.next()).await
+                    }
+                    None => Some(socket.next().await),
                 }
-                None => Some(socket.next().await),
+            };
+            let message = tokio::select! {
+                // A new request is submitted when it is first polled, which must happen before the socket can close.
+                biased;
+                Some(done) = running.next() => {
+                    socket.send(done).await.map_err(|error| Disconnect::Other(error.to_string()))?;
+                    continue;
+                }
+                message = receive => message,
             };
             let Some(message) = message else {
                 mark_working(stable_at);
@@ -162,6 +180,10 @@ impl Socket {
             }
             if message["envelope_id"].is_string() {
                 mark_working(stable_at);
+            }
+            if let Some(request) = requests::read(&message["payload"]) {
+                running.push(Box::pin(run_request(Arc::clone(&self.requests), request, message)));
+                continue;
             }
             let received = pressed(&message["payload"]);
             let ids = received.iter().filter_map(|received| match received {
@@ -184,7 +206,7 @@ impl Socket {
                     .map_err(|error| Disconnect::Other(error.to_string()))?;
             }
             if let Some(rejection) = Reply::rejection(&message["payload"]) {
-                self.replies.send(rejection).await;
+                self.requests.replies.queue(rejection);
             }
         }
     }
@@ -212,6 +234,9 @@ impl Polled for Socket {
                 None => Disconnect::Other("the Slack connection timed out".to_owned()),
             };
             connection.socket = None;
+            // The connection that could have carried these replies is gone. Without anyone waiting for them, they are
+            // sent to each request's reply URL.
+            connection.running.clear();
             let has_closed_before = std::mem::replace(&mut connection.has_closed, true);
             let todo = matches!(error, Disconnect::TooManyConnections).then_some(TOO_MANY_TODO);
             // Slack recycles connections every few hours, so reconnect immediately after the first close.
@@ -235,9 +260,20 @@ impl Polled for Socket {
             }
             drop(connection);
             if let Some(reply) = Reply::new(&envelope["payload"], confirmation) {
-                self.replies.send(reply).await;
+                self.requests.replies.queue(reply);
             }
         })
+    }
+}
+
+/// Runs a chat request, and returns the acknowledgment of its envelope.
+async fn run_request(requests: Arc<Requests>, request: Request, envelope: Value) -> Message {
+    let can_respond = envelope["type"] == "slash_commands" && envelope["accepts_response_payload"] == true;
+    match requests.run(request, can_respond).await {
+        Some(reply) => {
+            Message::text(json!({"envelope_id": envelope["envelope_id"], "payload": reply}).to_string())
+        }
+        None => acknowledgement(&envelope),
     }
 }
 

@@ -1,5 +1,6 @@
 //! `pd doctor`: diagnoses this machine and the server, and suggests fixes.
 
+mod chat;
 mod machine;
 mod server;
 

@@ -1,15 +1,16 @@
 //! `pd setup`: asks a few questions, shows and applies the resulting plan, and sends a test page.
 
+mod answers;
 mod ask;
 mod first_user;
 mod machine;
 mod protection;
 mod server_settings;
+mod slack;
 mod summary;
 
 use std::time::Duration;
 
-use pd_base::address;
 use pd_base::encoding::shell_quote;
 use pd_base::integration::IntegrationKind;
 use pd_client::{Client, Secret};
@@ -23,12 +24,15 @@ use pd_commands::on_call::user::{contact, default_role, invite};
 use pd_commands::output::escape;
 use pd_commands::session::Session;
 use pd_commands::time_args::{self, WallClock};
-use pd_wire::configuration::seconds::{DAY, WEEK, length};
+use pd_wire::configuration::seconds::{WEEK, length};
 use pd_wire::configuration::{
     Configuration, Grouping, Integration, Layer, Level, Policy, Rule, Schedule, Service, Target, User,
 };
 use pd_wire::endpoints;
 
+use self::answers::{
+    parse_seconds, parse_shift_length, parse_source_kind, require_unused_name, with_paging_method,
+};
 use self::ask::ask;
 use self::first_user::FirstUser;
 use self::protection::Protection;
@@ -54,8 +58,11 @@ const CERTIFICATE_TIMEOUT: Duration = Duration::from_secs(60);
 /// No token is needed on the server host. If the server configuration is writable, setup also asks for the public URL
 /// and notification providers, saves them, and restarts the service.
 #[derive(Debug, clap::Args)]
-#[command(after_long_help = "Examples:\n  $ pd setup\n  $ pd setup --dry-run")]
+#[command(after_long_help = "Examples:\n  $ pd setup\n  $ pd setup --dry-run\n  $ pd setup slack")]
+#[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Args {
+    #[command(subcommand)]
+    topic: Option<Topic>,
     /// Protect the team by limiting non-members to this role; manager leaves it unprotected
     #[arg(long, value_name = "ROLE", value_parser = ["manager", "responder", "observer"])]
     team_default_role: Option<String>,
@@ -63,6 +70,11 @@ pub(crate) struct Args {
     place: InstallationArgs,
     #[command(flatten)]
     dry: DryRun,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Topic {
+    Slack(slack::Args),
 }
 
 struct Answers {
@@ -73,6 +85,9 @@ struct Answers {
 }
 
 pub(crate) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    if let Some(Topic::Slack(args)) = args.topic {
+        return slack::run(session, args).await;
+    }
     if args.dry.is_set() && !session.has_target() {
         return plan_without_server(session, args.team_default_role);
     }
@@ -423,48 +438,6 @@ fn ask_questions(session: &mut Session, existing: &Configuration) -> anyhow::Res
     Ok(Answers { plan, person, service })
 }
 
-fn require_unused_name(name: &str, taken: &[&String]) -> anyhow::Result<String> {
-    if taken.iter().any(|other| other.to_lowercase() == name.to_lowercase()) {
-        return Err(
-            CliError::usage(format!("`{}` already exists", escape(name)), "choose another name").into()
-        );
-    }
-    Ok(name.to_owned())
-}
-
-fn with_paging_method(mut user: User, answer: &str) -> anyhow::Result<User> {
-    if answer.starts_with(['+', '0']) {
-        address::phone(answer, None)?;
-        user.add_high_urgency_methods(Some(answer), None);
-    } else if answer.contains('@') && !answer.contains("://") {
-        if !answer.eq_ignore_ascii_case(&user.email) {
-            anyhow::bail!(CliError::usage(
-                format!("email pages go to {}", escape(&user.email)),
-                "press Enter to use that address; you can add another later with `pd user contact add`"
-            ));
-        }
-    } else if !answer.replace('-', "").eq_ignore_ascii_case("email") {
-        user.add_high_urgency_methods(None, Some(&address::url(answer)?));
-    }
-    Ok(user)
-}
-
-/// Parses a shift length. Returns the length in seconds, and whether only working days count.
-fn parse_shift_length(answer: &str) -> anyhow::Result<(u64, bool)> {
-    Ok(match answer.to_lowercase().trim_start_matches("a ") {
-        "week" | "weekly" => (WEEK, false),
-        "day" | "daily" => (DAY, false),
-        words if words.starts_with("work") => (DAY, true),
-        other => (parse_seconds(other)?, false),
-    })
-}
-
-fn parse_seconds(answer: &str) -> anyhow::Result<u64> {
-    Ok(time_args::length(answer)
-        .map_err(|hint| CliError::usage(format!("invalid duration `{}`", escape(answer)), hint))?
-        .as_secs())
-}
-
 /// Returns the alert grouping for an alert source. Alertmanager and Grafana send one alert per host and use the
 /// alerting rule's name as the class, so their alerts are grouped by class. Other sources get no grouping, because
 /// their class could mean anything.
@@ -474,18 +447,4 @@ fn grouping(kind: IntegrationKind) -> Option<Grouping> {
         within: Some(length(GROUPING_WINDOW.as_secs())),
         any: false,
     })
-}
-
-fn parse_source_kind(answer: &str) -> anyhow::Result<IntegrationKind> {
-    let kind: IntegrationKind = answer
-        .parse()
-        .map_err(|hint| CliError::usage(format!("unknown alert source `{}`", escape(answer)), hint))?;
-    if kind == IntegrationKind::Email {
-        return Err(CliError::usage(
-            "an email integration requires its own address",
-            "choose another alert source for now, and add email later (see `pd integration add --help`)",
-        )
-        .into());
-    }
-    Ok(kind)
 }

@@ -92,12 +92,21 @@ pub(crate) struct TeamChannel {
     /// Owning team ('' for none)
     #[arg(long, value_name = "TEAM")]
     team: Option<String>,
+    /// Show who is on call for these schedules in the Slack topic and user group (comma-separated; '' for none)
+    #[arg(long, value_name = "SCHEDULE", value_delimiter = ',')]
+    on_call: Option<Vec<String>>,
+    /// Slack user group whose members are the on-call users ('' for none)
+    #[arg(long, value_name = "HANDLE")]
+    user_group: Option<String>,
+    /// Leave the topic alone, and update only the user group
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true", require_equals = true)]
+    keep_topic: Option<bool>,
 }
 
 impl Fields for TeamChannel {
     type Object = file::TeamChannel;
-    const EXAMPLES: &'static str =
-        "  $ pd channel set ops --address C034EF5GH\n  $ pd channel set ops --handoffs primary,secondary";
+    const EXAMPLES: &'static str = "  $ pd channel set ops --address C034EF5GH\n  $ pd channel set ops --handoffs primary,secondary\n  \
+         $ pd channel set ops --on-call primary --user-group ops-oncall";
 
     async fn change(
         self,
@@ -109,6 +118,17 @@ impl Fields for TeamChannel {
             schedules.retain(|name| !name.trim().is_empty());
             channel.handoffs = lookup::file_names(client, Kind::Schedule, &schedules).await?;
         }
+        if let Some(mut schedules) = self.on_call {
+            schedules.retain(|name| !name.trim().is_empty());
+            channel.on_call = lookup::file_names(client, Kind::Schedule, &schedules).await?;
+            if channel.on_call.is_empty() {
+                channel.user_group = None;
+            }
+        }
+        if self.user_group.is_some() {
+            channel.user_group = self.user_group.filter(|handle| !handle.trim().is_empty());
+        }
+        set(&mut channel.keep_topic, self.keep_topic);
         if self.team.is_some() {
             channel.team = Some(super::name(client, Kind::Team, self.team).await?.unwrap_or_default());
         }

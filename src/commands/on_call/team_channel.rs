@@ -1,6 +1,7 @@
 //! `pd channel`: manages team channels, which escalation levels post to.
 
 use pd_base::kind::Kind;
+use pd_client::Client;
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::reference::ReferenceInput;
@@ -50,6 +51,15 @@ struct Create {
     /// Owning team
     #[arg(long, value_name = "TEAM")]
     team: Option<String>,
+    /// Show who is on call for these schedules in the Slack topic and user group (comma-separated)
+    #[arg(long, value_name = "SCHEDULE", value_delimiter = ',')]
+    on_call: Vec<String>,
+    /// Slack user group whose members are the on-call users
+    #[arg(long, value_name = "HANDLE", requires = "on_call")]
+    user_group: Option<String>,
+    /// Leave the topic alone, and update only the user group
+    #[arg(long, requires = "user_group")]
+    keep_topic: bool,
     #[command(flatten)]
     dry: DryRun,
 }
@@ -100,6 +110,12 @@ fn describe(channel: &TeamChannel, times: &TimeFormat) -> String {
         labeled("team", &channel.team),
         labeled("policies", &channel.escalation_policies),
         labeled("handoffs", &channel.handoffs),
+        labeled("on call", &channel.on_call),
+        channel
+            .user_group
+            .as_ref()
+            .map(|handle| format!("user group: @{}", escape(handle)))
+            .unwrap_or_default(),
         describe_health(&channel.health, times),
     ];
     head(&channel.head.id, &channel.name, None, about)
@@ -125,11 +141,6 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 
 async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let mut handoffs = Vec::new();
-    for schedule in &args.handoffs {
-        handoffs
-            .push(ReferenceInput::new(Kind::Schedule, &lookup::id(&client, Kind::Schedule, schedule).await?));
-    }
     let team = match &args.team {
         Some(name) => Some(ReferenceInput::new(Kind::Team, lookup::id(&client, Kind::Team, name).await?)),
         None => None,
@@ -140,7 +151,10 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
         channel: Some(args.kind),
         address: Some(args.address),
         secret: None,
-        handoffs: Some(handoffs).filter(|handoffs| !handoffs.is_empty()),
+        handoffs: schedules(&client, &args.handoffs).await?,
+        on_call: schedules(&client, &args.on_call).await?,
+        keep_topic: args.keep_topic.then_some(true),
+        user_group: args.user_group,
     };
     let name = escape(&args.name);
     let call = endpoints::CREATE_TEAM_CHANNEL.send(One(new.clone()));
@@ -154,6 +168,12 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
     if let Some(warning) = &created.health.address_warning {
         session.out.warn(&escape(warning));
     }
+    // An older server ignores the fields that it does not know.
+    if created.on_call.is_empty() && !args.on_call.is_empty() {
+        session
+            .out
+            .warn("this server cannot show who is on call in Slack; upgrade it, then use `pd channel set`");
+    }
     CHANNELS.print(session, &created, |_| {
         if created.handoffs.is_empty() {
             format!("created {name}; to post to it, add `channels = [\"{name}\"]` to an escalation level")
@@ -161,6 +181,15 @@ async fn create(session: &mut Session, args: Create) -> anyhow::Result<Exit> {
             format!("created {name}; it announces the handoffs of {}", escape(&names(&created.handoffs)))
         }
     })
+}
+
+/// Looks up schedules by name. Returns `None` if there are no names.
+async fn schedules(client: &Client, names: &[String]) -> anyhow::Result<Option<Vec<ReferenceInput>>> {
+    let mut found = Vec::new();
+    for name in names {
+        found.push(ReferenceInput::new(Kind::Schedule, lookup::id(client, Kind::Schedule, name).await?));
+    }
+    Ok(Some(found).filter(|found| !found.is_empty()))
 }
 
 async fn test(session: &mut Session, args: &Name) -> anyhow::Result<Exit> {

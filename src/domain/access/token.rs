@@ -54,6 +54,30 @@ pub enum SessionKind {
 }
 
 impl Token {
+    /// Returns a token for one request by someone whom `pd` has identified in another way, such as a chat member. It
+    /// has no secret and is never stored. Without a user, it has the permissions of `role`.
+    pub fn transient(user: Option<UserId>, role: Option<Role>, label: &str) -> Self {
+        Self {
+            // Rate limits are kept by token ID.
+            id: user.map_or(ObjectId::FIRST, UserId::object_id).into(),
+            sha256: "".into(),
+            user,
+            scope: Scope::Full,
+            role,
+            label: label.into(),
+            created_at: Timestamp::EPOCH,
+            expires_at: None,
+            session: None,
+            origin: None,
+            authenticated_at: None,
+        }
+    }
+
+    /// Returns the ID to record in commands, or `None` for a [transient](Self::transient) token.
+    pub fn stored_id(&self) -> Option<TokenId> {
+        (!self.sha256.is_empty()).then_some(self.id)
+    }
+
     /// For a session, returns when its user last authenticated.
     pub fn signed_in_at(&self) -> Timestamp {
         self.origin

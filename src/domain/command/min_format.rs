@@ -42,7 +42,8 @@ impl Operation {
             Self::CreateIntegration { integration, .. } if has_key_scope(&integration.setup) => FORMAT_8,
             Self::UpdateIntegration { setup, .. } if has_key_scope(setup) => FORMAT_8,
             Self::PublishArchivedEvent(_) | Self::ReserveNumbers { .. } => FORMAT_8,
-            Self::ConfigureIfUnchanged { .. }
+            Self::ChangeIncidentChannel { .. }
+            | Self::ConfigureIfUnchanged { .. }
             | Self::SetConfigSource { .. }
             | Self::SetDefaultUserRole { .. }
             | Self::SyncTeams { .. } => FORMAT_8,
@@ -242,7 +243,7 @@ fn format_of_kind(kind: Kind) -> u16 {
 
 fn format_of_fields(object: &StoredObject) -> u16 {
     match object {
-        StoredObject::TeamChannel(channel) if channel.team.is_some() => FORMAT_8,
+        StoredObject::TeamChannel(channel) if channel.team.is_some() || channel.on_call.is_some() => FORMAT_8,
         StoredObject::TeamChannel(channel) if !channel.handoffs.is_empty() => FORMAT_7,
         _ => PREVIOUS,
     }

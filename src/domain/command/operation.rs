@@ -27,6 +27,7 @@ use crate::id::{
 use crate::incident::event_type::ScopedEvent;
 use crate::incident::status_update::{LateUpdate, UpdateRecipients};
 use crate::notification::forward::queue::Progress;
+use crate::notification::incident_channel::IncidentChannelChange;
 use crate::notification::reply::poll::PollChange;
 use crate::notification::reply::{Choice, Reply, ReplyContent};
 use crate::object::tag::TagChange;
@@ -528,6 +529,11 @@ pub enum Operation {
         user: UserId,
         /// `None` if the identity provider did not report the user's groups.
         teams: Option<Vec<MappedTeam>>,
+    },
+    /// Ask for an incident's chat channel, or record the progress of the work on it. Added in format 8.
+    ChangeIncidentChannel {
+        incident: IncidentNumber,
+        change: IncidentChannelChange,
     },
 }
 

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::id::{ObjectId, ScheduleId, TeamId};
 use crate::notification::endpoint::Endpoint;
 use crate::notification::forward::Forward;
-use crate::notification::team_channel::TeamChannel;
+use crate::notification::team_channel::{OnCallSync, TeamChannel};
 use crate::notification::webhook::WebhookSubscription;
 use crate::object::AnyObject;
 use crate::object::tag::Tag;
@@ -64,11 +64,13 @@ impl TeamChannel {
         endpoint: Endpoint,
         handoffs: Vec<ScheduleId>,
         team: Option<TeamId>,
+        on_call: Option<OnCallSync>,
     ) -> Box<StoredObject> {
         let id = ObjectId::FIRST;
         let health = ContactHealth::default();
         let created_at = Timestamp::EPOCH;
-        Self { id, name: name.trim().into(), channel, endpoint, handoffs, team, health, created_at }.stored()
+        let name = name.trim().into();
+        Self { id, name, channel, endpoint, handoffs, team, on_call, health, created_at }.stored()
     }
 
     pub fn stored(self) -> Box<StoredObject> {

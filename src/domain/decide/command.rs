@@ -13,7 +13,9 @@ use crate::decide::access::{administrators, credentials, permissions, secrets, s
 use crate::decide::configuration::{audit, configure, object, source, tag, team_notices};
 use crate::decide::events::replay;
 use crate::decide::events::rule_commands;
-use crate::decide::incidents::{incident, merge, notes, rating, responders, snooze, status_update, undo};
+use crate::decide::incidents::{
+    incident, incident_channel, merge, notes, rating, responders, snooze, status_update, undo,
+};
 use crate::decide::notifications::{forward, publish, reply};
 use crate::decide::on_call::{calendar, cover, feed, override_actions, policy, rotation, schedule, time_off};
 use crate::decide::outage::delayed_commands;
@@ -189,6 +191,9 @@ pub(crate) fn execute_for(
             undo::act(draft, user, ActionKind::Change, Vec::new(), |draft| {
                 status_update::send(draft, by, *incident, subject, message)
             })
+        }
+        Operation::ChangeIncidentChannel { incident, change } => {
+            incident_channel::change(draft, actor, *incident, change)
         }
         Operation::Undo => undo::undo(draft, by),
         Operation::ResolveAlerts { incident, alerts } => {

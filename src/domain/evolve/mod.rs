@@ -179,6 +179,9 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         Fact::OutageNoticed { until } => state.up_since = state.up_since.max(until),
 
         Fact::IncidentOpened(ref opened) => incident::open(state, opened),
+        Fact::IncidentChannelSet { number, ref channel } => {
+            state.incident_channels = state.incident_channels.alter(|_| channel.clone(), number);
+        }
         Fact::IncidentArchived { number, revision } => index_keys::remove_archived(state, number, revision),
         Fact::AlertAdded { number, ref alert, at } => holds::add_alert(state, number, alert, at),
         Fact::AlertRepeated { number, alert, count, first_at, last_at, latest } => {

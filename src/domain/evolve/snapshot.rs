@@ -21,12 +21,13 @@ use crate::event::source_order::Mark;
 use crate::event::unapplied::Unapplied;
 use crate::evolve;
 use crate::fact::RememberedClose;
-use crate::id::{EscalationRuleId, ObjectId, PolicyId, ScheduleId, TokenId, UserId};
+use crate::id::{EscalationRuleId, IncidentNumber, ObjectId, PolicyId, ScheduleId, TokenId, UserId};
 use crate::incident::Incident;
 use crate::incident::action::LastAction;
 use crate::incident::status_update::LateUpdate;
 use crate::incident::unreached::RetryPace;
 use crate::notification::forward::queue::{QueueStatus, QueuedEvent};
+use crate::notification::incident_channel::IncidentChannel;
 use crate::notification::reply::conversation::{DecidedReply, SentMessage};
 use crate::notification::reply::poll::Poll;
 use crate::on_call::cover::CoverRequest;
@@ -164,6 +165,8 @@ pub enum Record {
     RuleVersion(RuleVersion),
     /// Since format 8.
     ConfigSource(ConfigItem, ConfigSource),
+    /// Since format 8.
+    IncidentChannel(IncidentNumber, Arc<IncidentChannel>),
 }
 
 impl Record {
@@ -279,6 +282,13 @@ pub fn records(state: &State) -> impl Iterator<Item = Record> + Send + '_ {
         )
         .chain(state.outages.triggers.values().cloned().map(Record::HandledTriggers))
         .chain(state.outages.rule_versions.iter().cloned().map(Record::RuleVersion))
+        .chain(
+            state
+                .incident_channels
+                .clone()
+                .into_iter()
+                .map(|(number, channel)| Record::IncidentChannel(number, channel)),
+        )
 }
 
 /// Returns only the records needed to accept an event, decide whom it pages, and check an API token.
@@ -469,6 +479,7 @@ fn insert_record(state: &mut State, record: Record) {
         Record::LateUpdate(id, update) => _ = state.late_updates.insert(id, update),
         Record::History(record) => evolve::restore_history(state, record),
         Record::ConfigSource(item, source) => _ = state.config_sources.insert(item, source),
+        Record::IncidentChannel(number, channel) => _ = state.incident_channels.insert(number, channel),
         Record::HandoffNote(id, note) => _ = state.handoff_notes.insert(id, note),
         Record::WeeklyReport(user, report) => _ = state.weekly_reports.insert(user, report),
         Record::SignIns(user, sign_ins) => _ = state.sign_ins.insert(user, sign_ins),

@@ -45,6 +45,7 @@ use crate::incident::{
     UnacknowledgeReason, UnreachedReason,
 };
 use crate::notification::forward::queue::{Progress, QueuedEvent};
+use crate::notification::incident_channel::IncidentChannel;
 use crate::notification::page::{PageContact, UserPaged};
 use crate::notification::progress::PageTransfer;
 use crate::notification::purpose::{Audience, Purpose};
@@ -964,6 +965,11 @@ pub enum Fact {
     ConfigSourceSet {
         items: Vec<ConfigItem>,
         source: Option<ConfigSource>,
+    },
+    /// Added in format 8.
+    IncidentChannelSet {
+        number: IncidentNumber,
+        channel: Option<Arc<IncidentChannel>>,
     },
 }
 

@@ -159,6 +159,7 @@ impl FactName {
             | Self::LastResortChosen
             | Self::DefaultUserRoleSet
             | Self::ConfigSourceSet
+            | Self::IncidentChannelSet
             | Self::ActivityRecorded
             | Self::AssigneeRemoved
             | Self::SignInsChanged

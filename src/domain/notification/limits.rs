@@ -19,6 +19,14 @@ pub const CLOCK_SKEW_MAX: Duration = Duration::from_secs(2);
 /// Maximum number of notifications in a bundle.
 pub(crate) const BUNDLE_MAX: usize = 200;
 
+/// Maximum number of incidents that get a post each in one bundling window of a team channel with threads. More than
+/// that share a post.
+pub(crate) const SEPARATE_POSTS_MAX: usize = 3;
+
+/// Maximum number of services whose first post in a team channel with threads skips the bundling window, within
+/// [`FIRST_PAGE_QUIET`].
+pub(crate) const FIRST_POSTS_MAX: usize = 5;
+
 /// Number of notifications that are ended or released in one step of bulk work.
 pub const NOTIFICATIONS_PER_STEP: usize = 16;
 

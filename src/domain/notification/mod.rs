@@ -3,6 +3,7 @@
 pub mod endpoint;
 pub mod forward;
 pub mod id;
+pub mod incident_channel;
 pub mod limits;
 pub mod notice;
 pub mod page;

@@ -14,8 +14,9 @@ use super::state::{AwaitedReport, Notification, Page, Progress, State};
 use super::transfer;
 use crate::incident::{NotifyOutcome, PageId};
 use crate::notification::id::NotificationId;
-use crate::notification::limits::{FIRST_PAGE_QUIET, QUIET_SOURCE_PAUSE, REPORT_TIMEOUT};
+use crate::notification::limits::{FIRST_PAGE_QUIET, FIRST_POSTS_MAX, QUIET_SOURCE_PAUSE, REPORT_TIMEOUT};
 use crate::notification::page::{PageContact, PageStep, UserPaged};
+use crate::notification::purpose::Purpose;
 use crate::notify::legacy::{self, QueueRules};
 use crate::user::Channel;
 
@@ -165,8 +166,19 @@ fn is_sent_alone(
     if !rules.has_ranks {
         return is_first;
     }
+    if rules.limits_first_posts && spec.threads && paged.purpose == Purpose::Post {
+        return is_first && !is_in_storm(state, paged);
+    }
     let is_free = !spec.rings && !state.is_limited((channel, id), paged.at);
     !paged.purpose.is_about_incident() || (is_first && is_free)
+}
+
+/// Whether many services have recently sent something to the same recipient.
+fn is_in_storm(state: &State, paged: &UserPaged) -> bool {
+    // The index is ordered by time, so only its end can be searched in constant time. A storm fills that end.
+    const SEARCHED_MAX: usize = 256;
+    let recent = state.last_paged_order.iter().rev().take(SEARCHED_MAX);
+    recent.filter(|(_, _, recipient)| *recipient == paged.recipient).count() > FIRST_POSTS_MAX
 }
 
 /// Whether a quiet service's notification skips ahead of those already queued for its contact method. Webhooks are

@@ -34,6 +34,8 @@ pub(crate) struct QueueRules {
     pub(crate) has_hourly_limits: bool,
     pub(crate) awaits_delivery_reports: bool,
     pub(crate) prefers_quiet_sources: bool,
+    /// Whether a storm across many services is bundled in team channels with threads.
+    pub(crate) limits_first_posts: bool,
     /// The bundling window after a phone call.
     pub(crate) call_window: Duration,
 }
@@ -46,6 +48,7 @@ impl QueueRules {
                 has_hourly_limits: true,
                 awaits_delivery_reports: true,
                 prefers_quiet_sources: state.format >= QUIET_SOURCES,
+                limits_first_posts: state.has_format_8(),
                 call_window: CALL_WINDOW,
             }
         } else {
@@ -54,6 +57,7 @@ impl QueueRules {
                 has_hourly_limits: false,
                 awaits_delivery_reports: false,
                 prefers_quiet_sources: false,
+                limits_first_posts: false,
                 call_window: BUNDLE_WINDOW,
             }
         }

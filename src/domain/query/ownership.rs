@@ -75,7 +75,7 @@ impl State {
         if kind == Kind::TeamChannel
             && let Some(channel) = self.team_channels.get(&id)
         {
-            for schedule in &channel.handoffs {
+            for schedule in channel.handoffs.iter().chain(channel.on_call_schedules()) {
                 teams.extend(self.owners(Kind::Schedule, schedule.object_id()));
             }
         }

@@ -35,6 +35,7 @@ use crate::incident::unreached::{RetryPace, Unreached};
 use crate::incident::{Alert, Incident};
 use crate::notification::forward::Forward;
 use crate::notification::forward::queue::Queue;
+use crate::notification::incident_channel::IncidentChannel;
 use crate::notification::reply::conversation::Conversations;
 use crate::notification::reply::poll::Poll;
 use crate::notification::team_channel::TeamChannel;
@@ -177,6 +178,8 @@ pub struct State {
     pub up_since: Timestamp,
     pub teams: Table<Team>,
     pub team_channels: Table<TeamChannel>,
+    /// The chat channels of incidents. A channel can outlast its incident's time in the state.
+    pub incident_channels: OrdMap<IncidentNumber, Arc<IncidentChannel>>,
     /// The schedules whose handoffs are announced to someone.
     pub shift_watches: OrdMap<ScheduleId, Arc<ShiftWatch>>,
     /// When each watched schedule is next checked.

@@ -1,8 +1,10 @@
 //! Objects that receive a message for each incident event they subscribe to.
 
+use std::sync::Arc;
+
 use super::State;
 use crate::command::stored_object::StoredObject;
-use crate::id::{ObjectId, ServiceId, TeamId};
+use crate::id::{ObjectId, ScheduleId, ServiceId, TeamId};
 use crate::incident::event_type::EventType;
 use crate::notification::endpoint::Endpoint;
 use crate::notification::forward::Forward;
@@ -71,6 +73,11 @@ impl Subscriber for TeamChannel {
 }
 
 impl State {
+    /// Returns the team channels that announce this schedule's handoffs.
+    pub(crate) fn handoff_channels(&self, schedule: ScheduleId) -> impl Iterator<Item = &Arc<TeamChannel>> {
+        self.team_channels.referrers(schedule).filter(move |channel| channel.handoffs.contains(&schedule))
+    }
+
     /// Returns all subscribers with their IDs.
     pub fn subscribers(&self) -> impl Iterator<Item = (ObjectId, &dyn Subscriber)> {
         let webhooks = self.webhooks.iter().map(|(id, webhook)| (*id, &**webhook as &dyn Subscriber));

@@ -81,6 +81,8 @@ pub struct ChannelSpec {
     pub reports: bool,
     /// Whether sent messages are updated when their incidents change.
     pub updates: bool,
+    /// Whether each incident gets its own post in a team channel, with its updates in a thread.
+    pub threads: bool,
     /// Whether a team can share one address.
     pub for_teams: bool,
     /// Whether messages include event details.
@@ -186,6 +188,7 @@ impl Channel {
                 retries_for_hours: true,
                 reports: false,
                 updates: false,
+                threads: false,
                 for_teams: true,
                 has_details: true,
                 limits: SendLimits::FEW,
@@ -205,6 +208,7 @@ impl Channel {
                 retries_for_hours: false,
                 reports: false,
                 updates: false,
+                threads: false,
                 for_teams: false,
                 has_details: true,
                 limits: SendLimits {
@@ -232,6 +236,7 @@ impl Channel {
                 retries_for_hours: false,
                 reports: false,
                 updates: false,
+                threads: false,
                 for_teams: false,
                 has_details: false,
                 // A terminal accepts pages as fast as they are claimed, so throughput is limited only by the number
@@ -283,6 +288,7 @@ impl Channel {
                 retries_for_hours: false,
                 reports: false,
                 updates: false,
+                threads: false,
                 for_teams: true,
                 has_details: true,
                 limits: SendLimits::FEW_PER_DESTINATION,
@@ -302,7 +308,13 @@ impl Channel {
             Self::Pushover => {
                 ChannelSpec { hourly_max: Some(60), ..Self::app("pushover_contact_method", "Pushover") }
             }
-            Self::Slack => ChannelSpec { updates: true, ..Self::app("slack_contact_method", "Slack") },
+            Self::Slack => ChannelSpec {
+                updates: true,
+                threads: true,
+                // Direct messages and posts in team channels count as two destinations.
+                limits: SendLimits::FEW_PER_DESTINATION,
+                ..Self::app("slack_contact_method", "Slack")
+            },
             Self::Telegram => {
                 ChannelSpec { updates: true, ..Self::app("telegram_contact_method", "Telegram") }
             }
@@ -353,6 +365,7 @@ impl Channel {
             retries_for_hours: false,
             reports: true,
             updates: false,
+            threads: false,
             for_teams: false,
             has_details: true,
             limits: SendLimits::FEW,

@@ -147,12 +147,22 @@ fn cancel_reason(incident: &Incident, claim: &Claim, purpose: Purpose) -> Option
     }
 }
 
-/// Returns the circuit breaker key for an address: a URL's host and port, or a gateway's name. The key is empty for
-/// channels that have a single provider.
-pub(super) fn destination(channel: Channel, address: &str) -> String {
-    if channel.spec().provider != Provider::PerAddress {
-        return String::new();
+/// The destination of posts in team channels with threads.
+pub(super) const TEAM_POSTS: &str = "team channels";
+
+/// Returns the destination for a channel with a single provider, or `None` if it depends on the address. Posts in
+/// Slack have their own limits and circuit breaker, so that a burst of them cannot delay a direct message.
+pub(super) fn fixed_destination(channel: Channel, recipient: Recipient) -> Option<&'static str> {
+    let spec = channel.spec();
+    match recipient {
+        _ if spec.provider == Provider::PerAddress => None,
+        Recipient::TeamChannel(_) if spec.threads => Some(TEAM_POSTS),
+        Recipient::TeamChannel(_) | Recipient::User(_) | Recipient::Subscription(_) => Some(""),
     }
+}
+
+/// Returns the circuit breaker key for an address: a URL's host and port, or a gateway's name.
+pub(super) fn destination(channel: Channel, address: &str) -> String {
     if channel == Channel::Gateway {
         return address.split(':').next().unwrap_or_default().to_owned();
     }
@@ -337,7 +347,6 @@ mod tests {
             (Channel::Webhook, "https://hooks.example.org/a?b=c", "hooks.example.org:443"),
             (Channel::Webhook, "http://127.0.0.1:8080/x", "127.0.0.1:8080"),
             (Channel::Webhook, "not a url", ""),
-            (Channel::Email, "ann@example.org", ""),
             (Channel::Gateway, "matrix:!room:example.org", "matrix"),
         ] {
             assert_eq!(destination(channel, address), expected, "{address}");

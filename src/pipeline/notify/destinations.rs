@@ -21,7 +21,7 @@ const DESTINATIONS_MAX: usize = 4096;
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) struct Destination {
     channel: Channel,
-    /// The host, or an empty string if the channel has a single provider.
+    /// The host, or else the [fixed destination](super::compose::fixed_destination).
     host: String,
     /// The contact method, or `None` for the provider as a whole.
     contact: Option<ContactMethodId>,
@@ -31,6 +31,10 @@ impl Destination {
     pub(super) fn new(channel: Channel, host: String, contact: ContactMethodId) -> Self {
         let has_own_url = channel.spec().provider == Provider::PerAddress;
         Self { channel, host, contact: has_own_url.then_some(contact) }
+    }
+
+    pub(super) fn is_team_posts(&self) -> bool {
+        self.host == super::compose::TEAM_POSTS
     }
 
     fn provider(&self) -> Self {

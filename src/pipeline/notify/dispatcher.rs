@@ -21,7 +21,7 @@ use pd_domain::notify::Fact;
 use pd_domain::notify::input::{AttemptOutcome, Input};
 use pd_domain::notify::state::State;
 use pd_domain::state::State as IncidentsState;
-use pd_domain::user::channel::{Channel, Provider};
+use pd_domain::user::channel::Channel;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
@@ -412,8 +412,8 @@ impl Task {
 /// recipient was deleted. The attempt handles a deleted recipient later.
 fn host_of(claim: &Claim, state: &IncidentsState, keyring: &Keyring) -> Result<String, keyring::Error> {
     let channel = claim.contact.channel;
-    if channel.spec().provider != Provider::PerAddress {
-        return Ok(String::new());
+    if let Some(destination) = compose::fixed_destination(channel, claim.recipient) {
+        return Ok(destination.to_owned());
     }
     let addressee = Addressee::for_claim(state, claim, keyring)?;
     Ok(addressee.map(|to| compose::destination(channel, &to.address)).unwrap_or_default())

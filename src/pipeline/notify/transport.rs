@@ -272,6 +272,10 @@ impl Fault {
     }
 }
 
+/// The start of the receipt that [`Transport::update`] gets for a post whose outcome is unknown, on a channel with
+/// threads. The transport has to find out whether the post exists.
+pub const UNCONFIRMED_POST: &str = "unconfirmed ";
+
 pub trait Transport: Send + Sync + 'static {
     /// Sends the message once, without retrying.
     fn send<'a>(&'a self, message: &'a Message) -> BoxFuture<'a, Outcome>;

@@ -25,7 +25,9 @@ use tokio::sync::watch;
 use super::compose::{self, Links, MessageContext};
 use super::events::EventLoader;
 use super::explanation;
-use super::transport::{AboutIncident, Addressee, Message, MessageKind, Transport, UpdateOutcome};
+use super::transport::{
+    AboutIncident, Addressee, Message, MessageKind, Transport, UNCONFIRMED_POST, UpdateOutcome,
+};
 use crate::keyring::Keyring;
 
 /// Minimum time between rounds of updates. A single reply can change an incident several times, and this delay
@@ -157,7 +159,8 @@ fn outdated(old: &State, new: &State) -> Vec<MessageKey> {
         DiffItem::Update { old: (_, old), new: (_, new) } => {
             // Also update when a new receipt appears. The message may have been composed before a status change,
             // but recorded after it.
-            let is_late = new.status != Status::Triggered && receipts(new).count() > receipts(old).count();
+            let has_changed = new.status != Status::Triggered || new.latest_update().is_some();
+            let is_late = has_changed && receipts(new).count() > receipts(old).count();
             is_late || visible_fields(old) != visible_fields(new)
         }
         DiffItem::Remove(..) => false,
@@ -178,10 +181,11 @@ fn visible_fields(incident: &Incident) -> impl PartialEq + '_ {
         incident.urgency,
         &incident.title,
         (incident.priority, incident.lead, &incident.conference_bridge),
+        (incident.escalation.level, incident.latest_update().map(|(index, _)| index)),
     )
 }
 
-/// Returns an incident's messages that were accepted by a provider.
+/// Returns an incident's messages that were accepted by a provider, and its posts that may have been.
 fn receipts(incident: &Incident) -> impl Iterator<Item = (MessageKey, SentMessage)> + '_ {
     incident.timeline.iter().filter_map(|entry| {
         let (recipient, contact_method, channel, outcome) = match &entry.what {
@@ -193,14 +197,17 @@ fn receipts(incident: &Incident) -> impl Iterator<Item = (MessageKey, SentMessag
             }
             _ => return None,
         };
-        let NotifyOutcome::Sent { receipt } = outcome else { return None };
-        // A status update is never edited, so its receipt is not recorded.
-        if receipt.is_empty() {
-            return None;
-        }
+        let receipt = match (outcome, recipient) {
+            // A status update is never edited, so its receipt is not recorded.
+            (NotifyOutcome::Sent { receipt }, _) if !receipt.is_empty() => Arc::clone(receipt),
+            (NotifyOutcome::Unknown { .. }, Recipient::TeamChannel(id)) if channel.spec().threads => {
+                format!("{UNCONFIRMED_POST}{id} {}", entry.at.as_millis()).into()
+            }
+            _ => return None,
+        };
         let sent =
             SentMessage { recipient, contact_method, sent_at: entry.at, incidents: vec![incident.number] };
-        Some(((*channel, Arc::clone(receipt)), sent))
+        Some(((*channel, receipt), sent))
     })
 }
 

@@ -100,6 +100,7 @@ impl Server {
                 clock: Arc::clone(&self.env.clock),
             },
             callbacks: self.sources.transports.callbacks.clone(),
+            chats: self.sources.transports.chats.clone(),
             providers: self.sources.transports.providers.clone(),
             metrics: metrics::renderer(
                 Arc::clone(&self.sources),
@@ -113,6 +114,9 @@ impl Server {
         }
         tokio::spawn(pd_api::stream::Hub::new(deps.clone(), joins).run(self.serving.clone()));
         self.start_polling(&deps);
+        let base_url = config.public_url.as_ref().unwrap_or(&self.url).to_string();
+        let chat = pd_chat::run(deps.clone(), streams.clone(), base_url, self.polling(&deps));
+        tokio::spawn(self.serving.clone().run_until_cancelled_owned(chat));
         tokio::spawn(self.serving.clone().run_until_cancelled_owned(pd_api::read_calendars(deps.clone())));
         tokio::spawn(
             self.serving.clone().run_until_cancelled_owned(pd_api::send_weekly_reports(deps.clone())),

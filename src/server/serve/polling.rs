@@ -11,7 +11,7 @@ use crate::status::peers;
 use crate::stores::StoreKind;
 
 impl Server {
-    pub(super) fn start_polling(&self, deps: &Deps) {
+    pub(super) fn polling(&self, deps: &Deps) -> Polling {
         let reports = self.peers.subscribe();
         let clock = Arc::clone(&self.env.clock);
         let buffer = self.sources.buffer.clone();
@@ -23,14 +23,20 @@ impl Server {
                     || peers::may_be_running(&reports.borrow(), process, clock.now())
             }),
         });
+        Polling {
+            intake: deps.answers(),
+            confirmations: Arc::new(deps.clone()),
+            peers,
+            ids: Arc::clone(&deps.ids),
+        }
+    }
+
+    pub(super) fn start_polling(&self, deps: &Deps) {
         for provider in &self.sources.transports.polled {
             let provider = Arc::clone(provider);
-            let deps = Arc::new(deps.clone());
-            let peers = peers.clone();
+            let polling = self.polling(deps);
+            let deps = deps.clone();
             tokio::spawn(self.serving.clone().run_until_cancelled_owned(async move {
-                let intake = deps.answers();
-                let ids = Arc::clone(&deps.ids);
-                let polling = Polling { intake, confirmations: deps.clone(), peers, ids };
                 let ringing = async {
                     if let Some(rings) = provider.rings() {
                         follow_ringing(&deps, rings).await;

@@ -189,4 +189,13 @@ pub struct TeamChannel {
     /// The name of the team that owns the channel, or `""` for none. Default: unchanged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub team: Option<String>,
+    /// The names of the schedules whose on-call users the topic and the user group show. Slack only.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub on_call: Vec<String>,
+    /// Whether to leave the channel's topic alone, so that only the user group follows `on_call`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keep_topic: bool,
+    /// The handle of the Slack user group whose members are the on-call users.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user_group: Option<String>,
 }

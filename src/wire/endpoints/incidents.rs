@@ -77,6 +77,10 @@ pub static SNOOZE_INCIDENTS: Endpoint<(), BulkSnooze, Paged<Incident>> =
         .or_self(IS_INVOLVED);
 pub static MERGE_INCIDENTS: Endpoint<Id, Merge, One<Incident>> =
     standard("PUT /incidents/{id}/merge", Respond, "Merge incidents").limit(Document);
+/// Asks for a Slack channel for the incident, and for an invitation to it. The channel is created in the background,
+/// and then appears among the incident's links.
+pub static REQUEST_INCIDENT_CHANNEL: Endpoint<Id, (), ()> =
+    extension("POST /incidents/{id}/channel", Respond, "Request an incident channel").or_self(IS_INVOLVED);
 pub static RATE_INCIDENT: Endpoint<Id, One<Rating>, One<Rating>> =
     extension("PUT /incidents/{id}/rating", Respond, "Rate an incident").or_self(IS_INVOLVED);
 pub static EXPLAIN_INCIDENT: Endpoint<Id, (), One<Explanation>> =

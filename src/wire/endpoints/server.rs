@@ -11,6 +11,7 @@ use crate::endpoint::BodyLimit::File;
 use crate::endpoint::{Endpoint, Id, Ids, extension, standard};
 use crate::param::*;
 use crate::rest::audit::Records;
+use crate::rest::chat::ChatSetup;
 use crate::rest::compat::{Abilities, License, LicenseAllocation, Vendor};
 use crate::rest::drill::{Drill, DrillKind, NewDrill};
 use crate::rest::email_relay::MailRelay;
@@ -44,6 +45,10 @@ pub static LIST_EMAIL_RELAYS: Endpoint<(), (), Many<MailRelay>> =
 /// configuration.
 pub static TEST_EMAIL_RELAYS: Endpoint<(), (), Many<MailRelay>> =
     extension("POST /mail_relays/test", Administer, "Test mail relays");
+
+/// Asks each chat platform whether the app's token works, and which permissions it lacks.
+pub static CHECK_CHAT: Endpoint<(), (), One<ChatSetup>> =
+    extension("GET /chat", Observe, "Check the chat apps");
 
 pub static EXPORT_CONFIGURATION: Endpoint<(), (), One<Configuration>> =
     extension("GET /configuration", Observe, "Export the configuration").slow();

@@ -15,6 +15,7 @@ pub mod analytics;
 pub mod audit;
 pub mod business_service;
 pub mod change_event;
+pub mod chat;
 pub mod compat;
 pub mod contact_card;
 pub mod contact_method;

@@ -24,6 +24,12 @@ pub struct TeamChannel {
     /// The team that owns the channel.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub team: Option<Reference>,
+    /// The schedules whose on-call users the topic and the user group show.
+    pub on_call: Vec<Reference>,
+    /// Whether the channel's topic is left alone, so that only the user group follows `on_call`.
+    pub keep_topic: bool,
+    /// The handle of the Slack user group whose members are the on-call users.
+    pub user_group: Option<String>,
     #[serde(flatten)]
     pub health: ContactHealth,
 }
@@ -46,4 +52,15 @@ pub struct TeamChannelUpdate {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(deserialize_with = "crate::empty::nullable_reference")]
     pub team: Option<Option<ReferenceInput>>,
+    /// The schedules whose on-call users the topic and the user group show. Slack only. Unchanged if omitted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, deserialize_with = "crate::empty::references")]
+    pub on_call: Option<Vec<ReferenceInput>>,
+    /// Whether to leave the channel's topic alone. Unchanged if omitted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keep_topic: Option<bool>,
+    /// The handle of the Slack user group whose members are the on-call users, or `""` for none. Unchanged if
+    /// omitted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user_group: Option<String>,
 }

@@ -18,6 +18,7 @@ pub mod relay;
 mod server;
 pub mod slack;
 mod slack_socket;
+pub mod slack_workspace;
 pub mod smtp;
 pub mod teams;
 pub mod telegram;

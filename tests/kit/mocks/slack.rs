@@ -3,7 +3,6 @@
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use std::collections::{BTreeMap, VecDeque};
-use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -19,7 +18,9 @@ use url::form_urlencoded;
 
 use super::http::{Request, read_request};
 use super::server::{MockProvider, Shared};
+use super::slack_workspace::{BOT, TEAM, Workspace};
 use super::{json, slack_socket};
+use crate::rig::http::{Connection, Response};
 
 /// The only valid tokens, and the secret that signs requests.
 pub const TOKEN: &str = "xoxb-2217-right";
@@ -33,7 +34,7 @@ const BURST: usize = 3;
 /// have measured it.
 const BLOCKS_CHARS_MAX: usize = 13_200;
 
-/// A failure to inject for a valid message.
+/// A failure to inject for a request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Failure {
     /// 200 with `ok: false` and this error.
@@ -42,9 +43,9 @@ pub enum Failure {
     TooMany(u64),
     /// 503 from a proxy.
     Unavailable,
-    /// Posts the message, but responds with this status.
+    /// Carries out the request, but responds with this status.
     SentAndFailed(u16),
-    /// Posts the message, then resets the connection before responding.
+    /// Carries out the request, then resets the connection before responding.
     SentAndReset,
     /// Never responds.
     Hang,
@@ -56,10 +57,15 @@ pub struct Record {
     messages: Vec<Value>,
     /// The times at which messages were posted, by conversation.
     posted: BTreeMap<String, Vec<Timestamp>>,
-    /// Ephemeral replies, which only the user who pressed the button sees.
-    replies: Vec<Value>,
+    /// Ephemeral replies, which only the user who pressed the button or sent the command sees.
+    pub(super) replies: Vec<Value>,
     rejected: Vec<String>,
-    failures: VecDeque<Failure>,
+    /// The method of each request.
+    calls: Vec<String>,
+    /// The failures to inject, each with its method.
+    failures: Vec<(&'static str, Failure)>,
+    is_hanging: bool,
+    workspace: Workspace,
     update_errors: VecDeque<&'static str>,
     /// Envelopes waiting to be sent over the socket. `confirmed` holds the IDs of the envelopes that the app
     /// acknowledged.
@@ -94,9 +100,28 @@ impl Server {
         format!("[deliver.slack]\nurl = \"{}\"\n{secrets}", self.url())
     }
 
-    /// Queues a failure that applies to one request.
+    /// Queues a failure that applies to one message.
     pub fn fail_once(&self, failure: Failure) {
-        self.record.with(|record| record.failures.push_back(failure));
+        self.fail_method_once("chat.postMessage", failure);
+    }
+
+    pub fn fail_method_once(&self, method: &'static str, failure: Failure) {
+        self.record.with(|record| record.failures.push((method, failure)));
+    }
+
+    /// Sets whether requests get no response.
+    pub fn set_hanging(&self, is_hanging: bool) {
+        self.record.with(|record| record.is_hanging = is_hanging);
+    }
+
+    /// Reads or changes the workspace.
+    pub fn workspace<R>(&self, work: impl FnOnce(&mut Workspace) -> R) -> R {
+        self.record.with(|record| work(&mut record.workspace))
+    }
+
+    /// Returns how often a method was called.
+    pub fn calls(&self, method: &str) -> usize {
+        self.record.with(|record| record.calls.iter().filter(|called| *called == method).count())
     }
 
     pub fn reject_update_once(&self, error: &'static str) {
@@ -150,8 +175,13 @@ impl Server {
                 "type": "button", "block_id": "b", "action_id": button["action_id"], "value": button["value"],
                 "action_ts": format!("1548426417.{n:06}"),
             }],
-            "response_url": format!("{}/reply", self.origin()),
+            "response_url": self.reply_url(),
         })
+    }
+
+    /// Returns a URL whose requests [`replies`](Self::replies) records.
+    pub fn reply_url(&self) -> String {
+        format!("{}/reply", self.origin())
     }
 
     /// Sends a payload to the app over the socket.
@@ -161,7 +191,8 @@ impl Server {
             let envelope = match kind {
                 "disconnect" => json!({"type": kind, "reason": "refresh_requested"}),
                 _ => {
-                    json!({"type": kind, "envelope_id": id, "payload": payload, "accepts_response_payload": false})
+                    let accepts_response = kind == "slash_commands";
+                    json!({"type": kind, "envelope_id": id, "payload": payload, "accepts_response_payload": accepts_response})
                 }
             };
             record.outgoing.push_back(envelope);
@@ -174,22 +205,22 @@ impl Server {
 pub fn call_back(address: &str, payload: &Value, secret: &str, age: Duration) -> u16 {
     let body =
         form_urlencoded::Serializer::new(String::new()).append_pair("payload", &payload.to_string()).finish();
-    let at = SystemClock::new().now().minus(age).as_millis() / 1000;
+    post_signed(address, &body, secret, SystemClock::new().now().minus(age)).status
+}
+
+/// Posts a form to `/answers/slack`, signed with `secret` at the time `at`.
+pub fn post_signed(address: &str, form: &str, secret: &str, at: Timestamp) -> Response {
+    let at = at.as_millis() / 1000;
     let mut mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).unwrap();
-    mac.update(format!("v0:{at}:{body}").as_bytes());
+    mac.update(format!("v0:{at}:{form}").as_bytes());
     let signature = HEXLOWER.encode(&mac.finalize().into_bytes());
-    let mut stream = std::net::TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
     let head = format!(
-        "POST /answers/slack HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\
+        "POST /answers/slack HTTP/1.1\r\nHost: {address}\r\n\
          Content-Type: application/x-www-form-urlencoded\r\nX-Slack-Request-Timestamp: {at}\r\n\
-         X-Slack-Signature: v0={signature}\r\nContent-Length: {}\r\n\r\n",
-        body.len()
+         X-Slack-Signature: v0={signature}\r\nContent-Length: {}\r\n",
+        form.len()
     );
-    stream.write_all(format!("{head}{body}").as_bytes()).unwrap();
-    let mut response = String::new();
-    stream.read_to_string(&mut response).unwrap();
-    response.split(' ').nth(1).unwrap().parse().unwrap()
+    Connection::open(address).unwrap().send(&head, form.as_bytes()).unwrap()
 }
 
 async fn serve(stream: TcpStream, record: Shared<Record>) -> std::io::Result<()> {
@@ -207,7 +238,11 @@ async fn serve(stream: TcpStream, record: Shared<Record>) -> std::io::Result<()>
             Err(error) => json!({"ok": false, "error": error}),
         };
         let (status, headers, body) = match failure {
-            None => (200, String::new(), ok(result)),
+            None => {
+                let scopes = record.with(|record| record.workspace.scopes.clone());
+                let header = scopes.map(|scopes| format!("X-OAuth-Scopes: {}\r\n", scopes.join(",")));
+                (200, header.unwrap_or_default(), ok(result))
+            }
             Some(Failure::Error(error)) => (200, String::new(), ok(Err(error))),
             Some(Failure::TooMany(after)) => (429, format!("Retry-After: {after}\r\n"), Value::Null),
             Some(Failure::Unavailable) => (503, String::new(), Value::Null),
@@ -222,24 +257,23 @@ async fn serve(stream: TcpStream, record: Shared<Record>) -> std::io::Result<()>
 
 impl Record {
     fn respond(&mut self, request: &Request) -> (Result<Value, &'static str>, Option<Failure>) {
-        let body: Value = serde_json::from_slice(&request.body).unwrap_or_default();
         if request.path == "/reply" {
-            self.replies.push(body);
+            self.replies.push(request.json());
             return (Ok(json!({})), None);
         }
-        let method = request.path.strip_prefix("/api/").unwrap_or_default().to_owned();
-        let result = self.call(&method, request, &body);
+        let method = request.path.strip_prefix("/api/").unwrap_or_default();
+        self.calls.push(method.to_owned());
+        if self.is_hanging {
+            return (Ok(json!({})), Some(Failure::Hang));
+        }
+        let queued = self.failures.iter().position(|(name, _)| *name == method);
+        let failure = queued.map(|index| self.failures.remove(index).1);
+        if !matches!(failure, None | Some(Failure::SentAndFailed(_) | Failure::SentAndReset)) {
+            return (Ok(json!({})), failure);
+        }
+        let result = arguments(method, request).and_then(|body| self.call(method, request, &body));
         if let Err(error) = result {
             self.rejected.push(format!("{method}: {error}"));
-            return (result, None);
-        }
-        let is_message = method == "chat.postMessage";
-        let failure = if is_message { self.failures.pop_front() } else { None };
-        let is_sent = matches!(failure, None | Some(Failure::SentAndFailed(_) | Failure::SentAndReset));
-        if is_message && is_sent {
-            let mut message = body;
-            message["ts"] = result.as_ref().unwrap()["ts"].clone();
-            self.messages.push(message);
         }
         (result, failure)
     }
@@ -249,11 +283,18 @@ impl Record {
         if request.header("authorization") != format!("Bearer {token}") {
             return Err("invalid_auth");
         }
-        if !request.header("content-type").starts_with("application/json") {
-            return Err("invalid_post_type");
+        if !self.workspace.may_call(method) {
+            return Err("missing_scope");
         }
         let text = |name: &str| body[name].as_str().unwrap_or_default();
         match method {
+            "auth.test" => Ok(json!({"url": "https://acme.slack.com/", "team_id": TEAM, "user_id": BOT})),
+            "conversations.history" => {
+                let posted = self.messages.iter().filter(|message| message["channel"] == body["channel"]);
+                let as_listed =
+                    |message: &Value| json!({"user": BOT, "ts": message["ts"], "blocks": message["blocks"]});
+                Ok(json!({"messages": Value::from_iter(posted.map(as_listed))}))
+            }
             "conversations.open" => match text("users") {
                 DISABLED => Err("user_disabled"),
                 user if user.starts_with('U') => Ok(json!({"channel": {"id": format!("D{}", &user[1..])}})),
@@ -273,6 +314,9 @@ impl Record {
                     return Err("ratelimited");
                 }
                 let ts = format!("1503435956.{:06}", self.messages.len() + 1);
+                let mut message = body.clone();
+                message["ts"] = json!(ts);
+                self.messages.push(message);
                 Ok(json!({"channel": conversation, "ts": ts}))
             }
             "chat.update" => {
@@ -293,8 +337,21 @@ impl Record {
             "apps.connections.open" => {
                 Ok(json!({"url": format!("ws://{}/link/?ticket=1", request.header("host"))}))
             }
-            _ => Err("unknown_method"),
+            _ => self.workspace.call(method, body),
         }
+    }
+}
+
+/// Returns a request's arguments. Every method accepts a form, but the ones that only read do not accept JSON.
+fn arguments(method: &str, request: &Request) -> Result<Value, &'static str> {
+    let content_type = request.header("content-type");
+    let only_reads = [".info", ".list", ".history", ".lookupByEmail"].iter().any(|end| method.ends_with(end));
+    if content_type == "application/x-www-form-urlencoded" {
+        Ok(form_urlencoded::parse(&request.body).collect())
+    } else if content_type.starts_with("application/json") && !only_reads {
+        serde_json::from_slice(&request.body).map_err(|_| "invalid_json")
+    } else {
+        Err("invalid_post_type")
     }
 }
 
@@ -319,6 +376,11 @@ fn check(message: &Value) -> Result<(), &'static str> {
     let is_valid = |block: &Value| match block["type"].as_str().unwrap_or_default() {
         "header" => is_text(&block["text"], 150) && block["text"]["type"] == "plain_text",
         "section" => is_text(&block["text"], 3_000),
+        "rich_text" => {
+            let spans = block["elements"][0]["elements"].as_array().map_or(&[][..], Vec::as_slice);
+            !spans.is_empty()
+                && spans.iter().all(|span| span["type"] == "channel" || length(&span["text"]) > 0)
+        }
         "actions" => {
             let elements = block["elements"].as_array().map_or(&[][..], Vec::as_slice);
             let mut ids: Vec<_> = elements.iter().map(|element| element["action_id"].to_string()).collect();

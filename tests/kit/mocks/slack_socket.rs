@@ -67,21 +67,26 @@ async fn write(mut stream: impl AsyncWrite + Unpin, record: &Shared<Record>) -> 
     }
 }
 
-/// Reads acknowledgments. Only masked frames shorter than 126 bytes are supported, because acknowledgments always
-/// fit in such a frame.
+/// Reads acknowledgments, and the replies that they carry.
 async fn read(mut stream: impl AsyncRead + Unpin, record: &Shared<Record>) -> std::io::Result<()> {
     loop {
-        let mut head = [0; 6];
-        stream.read_exact(&mut head).await?;
-        let [kind, length, mask @ ..] = head;
+        let (kind, length) = (stream.read_u8().await?, stream.read_u8().await?);
         assert!(length & 0x80 != 0, "WebSocket client frames must be masked");
-        let mut text = vec![0; usize::from(length & 0x7f)];
+        let length = match length & 0x7f {
+            126 => stream.read_u16().await?,
+            short => short.into(),
+        };
+        let mask = stream.read_u32().await?.to_be_bytes();
+        let mut text = vec![0; usize::from(length)];
         stream.read_exact(&mut text).await?;
         text.iter_mut().zip(mask.iter().cycle()).for_each(|(byte, mask)| *byte ^= mask);
         if kind == 0x81 {
             let confirmed: Value = serde_json::from_slice(&text).unwrap();
             let id = confirmed["envelope_id"].as_str().unwrap().to_owned();
-            record.with(|record| record.confirmed.push(id));
+            record.with(|record| {
+                record.replies.extend(confirmed.get("payload").cloned());
+                record.confirmed.push(id);
+            });
         }
     }
 }

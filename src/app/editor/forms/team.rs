@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{DESCRIPTION, Form, NAME, PLAIN, selected_team};
-use crate::editor::field::Control::{Choice, Duration, Pick, Secret, Text};
+use crate::editor::field::Control::{Checkbox, Choice, Duration, Pick, Secret, Text};
 use crate::editor::field::{Field, field, list};
 use crate::picker::{PEOPLE, SCHEDULES, TEAMS};
 
@@ -60,6 +60,17 @@ pub(super) const CHANNEL: Form = Form {
             "Announce the handoffs of",
             list("schedule", &[field("", "Schedule", Pick(SCHEDULES))]),
         ),
+        field(
+            "on_call",
+            "Show who is on call for",
+            list("schedule", &[field("", "Schedule", Pick(SCHEDULES))]),
+        )
+        .when("type", &["slack"])
+        .help("Their names are kept at the start of the channel's topic."),
+        field("user_group", "User group", Text)
+            .when("type", &["slack"])
+            .help("A handle such as `ops-oncall`. Its members are whoever is on call for those schedules."),
+        field("keep_topic", "Leave the topic alone", Checkbox).when("type", &["slack"]),
     ],
     blank: |cx| json!({"team": selected_team(cx)}),
     to_file: |_, channel, _| {

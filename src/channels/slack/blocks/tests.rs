@@ -36,7 +36,7 @@ fn incident_message_includes_summary_details_links_and_buttons() {
         ],
         "payload": {"custom_details": {"free": "1 % of <@U1> & ```"}},
     });
-    let sent = message(&with_event(fixture::message(), &event), true);
+    let sent = message(&with_event(fixture::message(), &event), Buttons::All);
     assert_eq!(sent["text"], "[#7] disk full on db1");
     let blocks = sent["blocks"].as_array().unwrap();
     assert_eq!(blocks[0]["text"]["text"], "🔴 #7 disk full on db1");
@@ -69,7 +69,7 @@ fn buttons_match_incident_status() {
     let labels = |status: Status, has_buttons: bool| {
         let mut page = fixture::message();
         Arc::make_mut(&mut page.about_mut()[0].incident).status = status;
-        let sent = message(&page, has_buttons);
+        let sent = message(&page, if has_buttons { Buttons::All } else { Buttons::None });
         let elements = sent["blocks"].as_array().unwrap().last().unwrap()["elements"].clone();
         let label = |element: &Value| element["text"]["text"].as_str().unwrap().to_owned();
         elements.as_array().unwrap().iter().map(label).collect::<Vec<_>>().join(" ")
@@ -97,7 +97,7 @@ fn message_never_exceeds_slack_limits() {
             _ => with_event(fixture::message_about(about), &event),
         };
         page.may_repeat = true;
-        let sent = message(&page, true);
+        let sent = message(&page, Buttons::All);
         let blocks = sent["blocks"].as_array().unwrap();
         assert!((1..=50).contains(&blocks.len()), "{count}: {}", blocks.len());
         assert!(sent["blocks"].to_string().len() <= BLOCKS_BYTES_MAX, "{count}");
@@ -122,7 +122,7 @@ fn message_never_exceeds_slack_limits() {
 fn oversized_template_text_still_leaves_room_for_buttons() {
     let about = (1..=200).map(|n| fixture::about(n, "disk full")).collect();
     let page = Message { text: Some("💥\"".repeat(10_000).into()), ..fixture::message_about(about) };
-    let blocks = message(&page, true)["blocks"].to_string();
+    let blocks = message(&page, Buttons::All)["blocks"].to_string();
     assert!(blocks.len() <= BLOCKS_BYTES_MAX && blocks.contains("Acknowledge all"), "{blocks}");
 }
 
@@ -134,7 +134,7 @@ fn backticks_cannot_break_out_of_code_block() {
             "links": [{"href": "https://wiki.example.com/disk", "text": ticks}],
             "payload": {"custom_details": {"log": format!("{ticks} *bold*")}},
         });
-        let sent = message(&with_event(fixture::message(), &event), true).to_string();
+        let sent = message(&with_event(fixture::message(), &event), Buttons::All).to_string();
         // Only the fences around the details remain.
         assert_eq!(sent.matches("```").count(), 2, "{sent}");
         assert!(sent.replace('\u{200b}', "").contains(&format!("log: {ticks} *bold*")), "{sent}");
@@ -143,7 +143,9 @@ fn backticks_cannot_break_out_of_code_block() {
 
 #[test]
 fn test_message_has_confirm_button() {
-    let sent =
-        message(&Message { token: Some("tokenofone".to_owned()), ..fixture::test_message(None) }, true);
+    let sent = message(
+        &Message { token: Some("tokenofone".to_owned()), ..fixture::test_message(None) },
+        Buttons::All,
+    );
     assert_eq!(sent["blocks"][2]["elements"], json!([button("acknowledge", "Confirm receipt")]));
 }

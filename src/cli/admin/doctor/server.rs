@@ -13,7 +13,9 @@ use pd_commands::server::status::{display_name, repeats_risk, upgrade_advice};
 use pd_commands::session::Session;
 use pd_wire::rest::analysis::Check;
 use pd_wire::rest::user::role_label;
-use pd_wire::status::{BACKLOG_AGE, Process, ProcessReport, Provider, Safeguards, Stage, Status, Store};
+use pd_wire::status::{
+    BACKLOG_AGE, CHAT_CHANNEL, Process, ProcessReport, Provider, Safeguards, Stage, Status, Store,
+};
 use pd_wire::{endpoints, param};
 
 use super::Finding;
@@ -142,6 +144,7 @@ async fn query_server(session: &Session, client: &Client) -> Vec<Finding> {
         Ok(relays) => findings.extend(email(&relays)),
         Err(error) => findings.push(Finding::warn("mail", error.to_string(), "run `pd check` to retry")),
     }
+    findings.extend(super::chat::check_all(client).await);
     findings
 }
 
@@ -433,7 +436,7 @@ fn providers(providers: &[Provider]) -> Vec<Finding> {
             .unwrap_or("check connectivity to the provider; notifications will be retried");
         let mut others = providers.iter().filter(|other| other.channel == provider.channel);
         let is_last = others.all(|other| other.problem.is_some());
-        Some(if is_last {
+        Some(if is_last && provider.channel != CHAT_CHANNEL {
             Finding::fail("provider", message, fix)
         } else {
             Finding::warn("provider", message, fix)

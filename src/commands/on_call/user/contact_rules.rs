@@ -33,16 +33,18 @@ use crate::time_args::length;
 #[derive(Debug, clap::Subcommand)]
 pub(super) enum Contact {
     /// Add a contact method
-    #[command(after_long_help = "Examples:\n  $ pd user contact add me sms '+49 151 2345678'")]
+    #[command(
+        after_long_help = "Examples:\n  $ pd user contact add me sms '+49 151 2345678'\n  $ pd user contact add me slack"
+    )]
     Add {
         #[command(flatten)]
         of: UserArgs,
         /// Type: email, sms, phone, ntfy, pushover, slack, teams, telegram, webhook or gateway
         #[arg(value_name = "TYPE", value_parser = |text: &str| Channel::named(&text.to_lowercase()))]
         channel: Channel,
-        /// Address, phone number, URL or ID
+        /// Address, phone number, URL or ID [default for slack: the user's email address]
         #[arg(allow_hyphen_values = true)]
-        address: String,
+        address: Option<String>,
         /// Label, such as Work [default: the type]
         #[arg(long)]
         label: Option<String>,
@@ -119,6 +121,14 @@ pub(super) async fn contact(session: &mut Session, command: Contact) -> anyhow::
     match command {
         Contact::Add { of, channel, address, label } => {
             let edit = Edit::new(session, &of, "contact_method").await?;
+            let address = match address {
+                Some(address) => address,
+                None if channel == Channel::Slack => edit.user.email.clone(),
+                None => {
+                    let hint = format!("add it, as in `pd user contact add me {} ADDRESS`", channel.name());
+                    return Err(CliError::usage("the address is missing", hint).into());
+                }
+            };
             let label = label.unwrap_or_else(|| channel.name().to_owned());
             let new = ContactMethodUpdate {
                 kind: Some(channel.spec().contact_type.to_owned()),

@@ -4,6 +4,7 @@ pub(crate) mod acknowledgement;
 pub(crate) mod archived;
 pub(crate) mod handover;
 pub(crate) mod incident;
+pub(crate) mod incident_channel;
 pub(crate) mod lead;
 pub(crate) mod merge;
 pub(crate) mod notes;

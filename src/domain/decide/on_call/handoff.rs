@@ -20,7 +20,7 @@ use crate::state::{OpenCount, State};
 pub(super) fn is_expected(state: &State, schedule: ScheduleId) -> bool {
     waiting_note(state, schedule).is_some()
         || has_open_incidents(state, schedule)
-        || state.team_channels.referrers(schedule).next().is_some()
+        || state.handoff_channels(schedule).next().is_some()
 }
 
 /// Returns the unwatched schedules whose next handoff now needs a message because of the facts in this batch.
@@ -63,7 +63,7 @@ pub(super) fn summarize(draft: &mut Draft, schedule: ScheduleId, to: UserId, at:
 
 /// Posts a handoff to the team channels that follow the schedule.
 pub(super) fn announce(draft: &mut Draft, schedule: ScheduleId, at: Timestamp) {
-    for channel in draft.state.team_channels.referrers(schedule).cloned().collect::<Vec<_>>() {
+    for channel in draft.state.handoff_channels(schedule).cloned().collect::<Vec<_>>() {
         page::notify_team(draft, &channel, Notice::HandoffAnnouncement { schedule, at });
     }
 }

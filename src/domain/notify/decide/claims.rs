@@ -1,6 +1,7 @@
 //! Assigns due notifications to a process that has the capacity to send them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use pd_base::time::Timestamp;
 use uuid::Uuid;
@@ -8,10 +9,12 @@ use uuid::Uuid;
 use super::Draft;
 use crate::id::ContactMethodId;
 use crate::notification::id::NotificationId;
-use crate::notification::limits::CLAIM_DEADLINE;
+use crate::notification::limits::{CLAIM_DEADLINE, SEPARATE_POSTS_MAX};
+use crate::notification::purpose::Purpose;
+use crate::notification::recipient::Recipient;
 use crate::notify::Fact;
 use crate::notify::queue::{Rank, RankQueue};
-use crate::notify::state::FirstSend;
+use crate::notify::state::{FirstSend, Page};
 use crate::user::Channel;
 
 impl Draft {
@@ -100,9 +103,43 @@ impl Draft {
         }
         let all = due(Rank::Urgent).chain(due(Rank::Ordinary));
         let room = room.saturating_sub(messages.len());
-        let all: Vec<_> = all.take(room.saturating_mul(self.budget.bundle_max)).collect();
+        let mut all: Vec<_> = all.take(room.saturating_mul(self.budget.bundle_max)).collect();
+        let limit = messages.len() + room;
+        if self.is_threaded(channel, next) {
+            messages.extend(self.take_separate_posts(&mut all, room));
+        }
         messages.extend(all.chunks(self.budget.bundle_max).map(<[_]>::to_vec));
+        messages.truncate(limit);
         messages
+    }
+
+    fn is_threaded(&self, channel: Channel, next: FirstSend) -> bool {
+        let is_team_channel = |page: &Arc<Page>| {
+            matches!(Recipient::of(page.recipient, channel, next.contact), Recipient::TeamChannel(_))
+        };
+        channel.spec().threads && self.state.pages.get(&next.id.page()).is_some_and(is_team_channel)
+    }
+
+    /// Removes from `due` the notifications that get one message per incident, and returns those messages. A few
+    /// incidents all do. Of many, only those with a status update do, so that the update reaches its thread.
+    fn take_separate_posts(&self, due: &mut Vec<NotificationId>, room: usize) -> Vec<Vec<NotificationId>> {
+        let page = |id: &NotificationId| self.state.pages.get(&id.page());
+        let mut by_incident: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for id in due.iter() {
+            by_incident.entry(page(id).and_then(|page| page.number)).or_default().push(*id);
+        }
+        let mut posts: Vec<_> = by_incident.into_values().collect();
+        if posts.len() > SEPARATE_POSTS_MAX.min(room) {
+            let is_update = |id: &NotificationId| {
+                page(id).is_some_and(|page| matches!(page.purpose, Purpose::StatusUpdate { .. }))
+            };
+            posts.retain(|ids| ids.iter().any(is_update));
+            // One message is left for the other incidents.
+            posts.truncate(SEPARATE_POSTS_MAX.min(room.saturating_sub(1)));
+        }
+        posts.retain(|ids| ids.len() <= self.budget.bundle_max);
+        due.retain(|id| !posts.iter().any(|ids| ids.contains(id)));
+        posts
     }
 }
 

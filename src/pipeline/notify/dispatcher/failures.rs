@@ -107,7 +107,8 @@ impl Task {
                 "backing off from a receiver after repeated failures"
             );
         }
-        if has_one_provider(channel) {
+        // Failed posts in team channels must not pause the direct messages on the same channel.
+        if has_one_provider(channel) && (!destination.is_team_posts() || reaction == Reaction::Responded) {
             self.capacity.note_circuit(channel, open_until);
         }
     }

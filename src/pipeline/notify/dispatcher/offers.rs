@@ -129,6 +129,9 @@ impl Dispatcher {
         let destination = known.and_then(|(notification, page)| {
             let contact = &notification.contact;
             let recipient = Recipient::of(page.recipient, contact.channel, contact.id);
+            if let Some(destination) = compose::fixed_destination(contact.channel, recipient) {
+                return Some(destination.to_owned());
+            }
             let to = Addressee::for_contact(incidents, recipient, contact, &self.keyring).ok()??;
             Some(compose::destination(contact.channel, &to.address))
         });

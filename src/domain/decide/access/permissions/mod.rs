@@ -45,7 +45,9 @@ pub(crate) fn check_action(draft: &Draft, actor: Actor, operation: &Operation) -
             .try_for_each(|change| respond(&change.number)),
         Operation::Snooze { incidents, .. } => incidents.iter().try_for_each(respond),
         Operation::AddNote { incident, .. } if is_own_page(state, principal, *incident) => Ok(()),
-        Operation::AddNote { incident, .. } | Operation::RateIncident { incident, .. } => respond(incident),
+        Operation::AddNote { incident, .. }
+        | Operation::RateIncident { incident, .. }
+        | Operation::ChangeIncidentChannel { incident, .. } => respond(incident),
         Operation::Merge { into, sources } => {
             sources.iter().chain([into]).try_for_each(act)?;
             sources.iter().try_for_each(|source| check_merge(state, principal, *source, *into))

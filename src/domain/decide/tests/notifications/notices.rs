@@ -67,7 +67,7 @@ fn team_channel(world: &mut World, name: &str, channel: Channel) -> ObjectId {
     };
     world.create(Operation::Save {
         id: None,
-        object: TeamChannel::requested(name, channel, endpoint, Vec::new(), None),
+        object: TeamChannel::requested(name, channel, endpoint, Vec::new(), None, None),
     })
 }
 
