@@ -2,6 +2,7 @@
 
 mod acknowledgement;
 mod auto_resolve;
+mod channels;
 mod combinations;
 pub(crate) mod commands;
 mod major_incidents;

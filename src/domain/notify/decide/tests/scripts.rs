@@ -7,6 +7,7 @@ mod order;
 mod reports;
 mod retries;
 mod slow_provider;
+mod team_posts;
 mod transfers;
 
 use super::*;
