@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod access;
+mod chat;
 mod cli;
 mod configuration;
 mod docs;
