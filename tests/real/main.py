@@ -12,6 +12,7 @@ import monitors
 import ntfy
 import openapi
 import senders
+import slack_incident
 import twilio_sdk
 from rig import Rig
 
@@ -25,6 +26,10 @@ RUNS = {
     "apprise": monitors.apprise,
     "elastalert": monitors.elastalert,
     "slack-sdk": chats.slack,
+    "slack-incident": slack_incident.one_server,
+    "slack-failover-channel": slack_incident.killed_after_channel,
+    "slack-failover-summary": slack_incident.killed_after_summary,
+    "slack-failover-post": slack_incident.killed_after_post,
     "ntfy": ntfy.run,
     "oidc-provider": identity.oidc_provider,
     "keycloak": identity.keycloak,

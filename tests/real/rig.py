@@ -84,6 +84,7 @@ class Rig(ExitStack):
         process = subprocess.Popen(words, cwd=self.home, env=self.env | env, stdout=log, stderr=log, start_new_session=True)
         self.callback(process.wait)
         self.callback(process.terminate)
+        return process
 
     def sh(self, script, seconds=180, **env):
         done = subprocess.run(
