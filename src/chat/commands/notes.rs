@@ -10,7 +10,7 @@ use pd_wire::rest::note::NoteCreate;
 use pd_wire::rest::status_update::StatusUpdateCreate;
 
 use super::page::describe_recipients;
-use super::selection::leading_incident;
+use super::selection::{check_not_merged, leading_incident};
 use super::{Command, MESSAGE, free_text};
 use crate::arguments::{Arguments, Flag};
 use crate::caller::Caller;
@@ -38,6 +38,7 @@ pub(super) const UPDATE: Command = Command {
 async fn note(caller: &Caller<'_>, arguments: Arguments<'_>) -> Result<Text, Error> {
     caller.user()?;
     let (number, words) = leading_incident(caller, &arguments.words)?;
+    check_not_merged(caller, number)?;
     let text = free_text(words, &arguments, &format!("note {number} restarted it"))?;
     let mut reply = Text::plain(format!("Note added: {}", excerpt(&text)));
     add_note(caller, number, text).await?;
@@ -59,6 +60,7 @@ pub(crate) async fn add_note(
 async fn update(caller: &Caller<'_>, arguments: Arguments<'_>) -> Result<Text, Error> {
     caller.user()?;
     let (number, words) = leading_incident(caller, &arguments.words)?;
+    check_not_merged(caller, number)?;
     let message = free_text(words, &arguments, &format!("update {number} we have found the cause"))?;
     // The reply repeats the text, because a leading number may have been taken for the incident.
     let mut reply = Text::plain(format!("Status update added: {}", excerpt(&message)));

@@ -71,7 +71,8 @@ async fn run(caller: &Caller<'_>, arguments: Arguments<'_>) -> Result<Text, Erro
 
 async fn read_page(caller: &Caller<'_>, arguments: &Arguments<'_>) -> Result<PageCreate, Error> {
     let (target, words) = leading_target(caller, &arguments.words).await?;
-    reject_second_target(caller, words).await?;
+    let target_words = &arguments.words[..arguments.words.len() - words.len()];
+    reject_second_target(caller, words, join(target_words).ends_with(',')).await?;
     let text = free_text(words, arguments, "page tom checkout is down")?;
     let (message, details) = text.trim().split_once('\n').unwrap_or((text.trim(), ""));
     let service = match arguments.one(SERVICE)? {
@@ -110,14 +111,25 @@ async fn leading_target<'w, 'a>(
 }
 
 /// Whoever types `page @bob @cleo help` believes that both are paged.
-async fn reject_second_target(caller: &Caller<'_>, words: &[Word<'_>]) -> Result<(), Error> {
-    let is_conjunction = |word: &&Word<'_>| ["and", "&", "+", ","].contains(&word.value);
-    let Some(next) = words.iter().find(|word| !is_conjunction(word)) else { return Ok(()) };
-    let name = next.value.trim_end_matches([':', ',']);
-    let is_mention = name.starts_with('@') && !name.contains(' ');
-    if is_mention || caller.find_among(&[Kind::User], name).await.is_ok_and(|_| name != "me") {
+async fn reject_second_target(
+    caller: &Caller<'_>,
+    words: &[Word<'_>],
+    after_comma: bool,
+) -> Result<(), Error> {
+    let is_conjunction =
+        |word: &Word<'_>| ["and", "or", "cc", "&", "+", ","].contains(&&*word.value.to_lowercase());
+    let Some(position) = words.iter().position(|word| !is_conjunction(word)) else { return Ok(()) };
+    let name = words[position].value.trim_end_matches([':', ',']);
+    // `page bob checkout is down` names a service without meaning to page it.
+    let kinds = if after_comma || position > 0 { &TARGETS[..] } else { &[Kind::User] };
+    let is_target = match caller.find_among(kinds, name).await {
+        Ok(_) => name != "me",
+        // The name is ambiguous.
+        Err(error) => error.status() == http::StatusCode::BAD_REQUEST,
+    };
+    if is_target || (name.starts_with('@') && !name.contains(' ')) {
         return Err(Error::invalid(format!(
-            "a page has one target, so send `{}` a page of their own; if the name is part of the text, put the text in \
+            "a page has one target, so page `{}` separately; if it is part of the text, put the text in \
              quotes",
             excerpt(name)
         )));

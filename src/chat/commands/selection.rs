@@ -136,11 +136,7 @@ pub(super) fn check_not_text(caller: &Caller<'_>, word: &str) -> Result<(), Erro
 /// Returns the incident that a command without one is about.
 pub(super) fn implied(caller: &Caller<'_>) -> Result<IncidentNumber, Error> {
     if let Some(number) = caller.channel_incident() {
-        if let Some(target) = caller.merged_into(number) {
-            return Err(Error::invalid(format!(
-                "this channel's incident was merged into #{target}; repeat the command with `#{target}`"
-            )));
-        }
+        check_not_merged(caller, number)?;
         return Ok(number);
     }
     let waiting: Vec<_> =
@@ -151,6 +147,16 @@ pub(super) fn implied(caller: &Caller<'_>) -> Result<IncidentNumber, Error> {
         format!("waiting for you: {}", some_of(waiting, NAMED_MAX))
     };
     Err(Error::invalid(format!("add the incident's number; {hint}")))
+}
+
+/// Nobody follows a merged incident any more.
+pub(super) fn check_not_merged(caller: &Caller<'_>, number: IncidentNumber) -> Result<(), Error> {
+    match caller.merged_into(number) {
+        Some(target) => Err(Error::invalid(format!(
+            "#{number} was merged into #{target}; repeat the command with `#{target}`"
+        ))),
+        None => Ok(()),
+    }
 }
 
 /// Returns the incidents with these statuses in a range such as `4-15`, or `None` if the word is no range.

@@ -29,23 +29,24 @@ const ROUND_PAUSE: Duration = Duration::from_millis(500);
 /// A round starts no more work after this time, so that incident channels do not wait for hundreds of topics.
 const ROUND_MAX: Duration = Duration::from_secs(2);
 const OUTAGE_BACKOFF: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(30));
-const OWNER_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+const STANDBY_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(crate) async fn run(service: &Service, polling: &Polling) {
     let Some(workspace) = service.app.workspace.as_deref() else { return };
     let worker = Worker { context: Context { service, workspace }, memory: Mutex::default() };
-    let report_only_as_owner = async {
+    let stand_by = async {
         // The result tells the app which permissions it has, and so which buttons to offer.
         let _ = service.app.platform.check().await;
         let Some(peers) = &polling.peers else { return };
         loop {
-            service.deps.clock.sleep(OWNER_CHECK_INTERVAL).await;
+            service.deps.clock.sleep(STANDBY_INTERVAL).await;
             if worker.context.owner().is_some_and(|owner| owner.process != peers.process) {
                 *service.app.sync_problem.lock() = None;
+                worker.memory.lock().await.displays.refresh(worker.context);
             }
         }
     };
-    tokio::join!(polling.run(&worker), report_only_as_owner);
+    tokio::join!(polling.run(&worker), stand_by);
 }
 
 #[derive(Clone, Copy)]
@@ -91,7 +92,9 @@ impl Worker<'_> {
         let memory = &mut *self.memory.lock().await;
         // Another server may have changed the workspace since this one last had the job.
         if memory.owner != context.owner() {
-            *memory = Memory { owner: context.owner(), outage: memory.outage, ..Memory::default() };
+            memory.owner = context.owner();
+            memory.channels = IncidentChannels::default();
+            memory.displays.forget_attempts();
         }
         let result = match memory.channels.round(context).await {
             Ok(()) => memory.displays.round(context).await,

@@ -16,6 +16,8 @@ use super::{Context, PlatformDown, ROUND_MAX};
 const TOPIC_LABEL: &str = "On call: ";
 /// How often the schedules are evaluated.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
+/// How long a server remembers that something is to be cleared. It cannot tell whether another server has done it.
+const RETIRED_MAX: Duration = Duration::from_hours(24);
 
 #[derive(Default)]
 pub(super) struct OnCallDisplays {
@@ -30,8 +32,8 @@ struct Display {
     channel: Arc<TeamChannel>,
     content: Content,
     goal: String,
-    /// Whether no team channel asks for it any more. It is cleared once, so that it does not name the last shift forever.
-    is_retired: bool,
+    /// Since when no team channel asks for it. It is then cleared, so that it does not name the last shift forever.
+    retired_at: Option<Duration>,
 }
 
 /// Identifies a topic by the fingerprint of its channel's address, or a user group by its handle.
@@ -64,7 +66,7 @@ impl OnCallDisplays {
             }
             let result = display.show(context).await;
             self.attempts.record(context, (display.place(), &display.goal, &display.subject()), &result)?;
-            if display.is_retired && !matches!(result, Err(Error::Throttled(_))) {
+            if display.retired_at.is_some() && !matches!(result, Err(Error::Throttled(_))) {
                 cleared.insert(display.place());
             }
         }
@@ -72,14 +74,21 @@ impl OnCallDisplays {
         Ok(())
     }
 
-    fn refresh(&mut self, context: Context<'_>) {
+    /// Evaluates the schedules. A standby server does this too, so that it knows what to clear if it takes over.
+    pub(super) fn refresh(&mut self, context: Context<'_>) {
+        let now = context.monotonic();
         let places = |displays: &[Display]| BTreeSet::from_iter(displays.iter().map(Display::place));
         let former = std::mem::replace(&mut self.displays, displays(context, &context.service.state()));
         let wanted = places(&self.displays);
         let unwanted = former.into_iter().filter(|display| !wanted.contains(&display.place()));
-        self.displays.extend(unwanted.map(Display::retire));
+        self.displays.extend(unwanted.map(|display| display.retire(now)));
+        self.displays.retain(|display| display.retired_at.is_none_or(|at| now < at + RETIRED_MAX));
         let tracked = places(&self.displays);
         self.attempts.retain(|place| tracked.contains(place));
+    }
+
+    pub(super) fn forget_attempts(&mut self) {
+        self.attempts = Attempts::default();
     }
 
     pub(super) fn problems(&self) -> impl Iterator<Item = String> {
@@ -117,15 +126,15 @@ fn displays(context: Context<'_>, state: &State) -> Vec<Display> {
 
 impl Display {
     fn new(channel: &Arc<TeamChannel>, content: Content, goal: String) -> Self {
-        Self { channel: Arc::clone(channel), content, goal, is_retired: false }
+        Self { channel: Arc::clone(channel), content, goal, retired_at: None }
     }
 
-    fn retire(self) -> Self {
+    fn retire(self, now: Duration) -> Self {
         let content = match self.content {
             Content::Topic(_) => Content::Topic(String::new()),
             Content::Group { handle, .. } => Content::Group { handle, users: Vec::new() },
         };
-        Self { content, goal: "retired".to_owned(), is_retired: true, ..self }
+        Self { content, goal: "retired".to_owned(), retired_at: self.retired_at.or(Some(now)), ..self }
     }
 
     fn place(&self) -> Place {

@@ -46,6 +46,8 @@ fn unclear_command_changes_nothing() {
         ("page carl help", "did you mean carol?"),
         ("page carol and bob help", "a page has one target"),
         ("page carol @olga help", "a page has one target"),
+        ("page carol, shop is down", "a page has one target"),
+        ("page carol cc shop", "a page has one target"),
         ("note 1", "the text is missing"),
     ] {
         assert_contains_all(&team.command("bob", command), &["Nothing was done", fix]);

@@ -134,4 +134,5 @@ fn commands_do_not_use_an_archived_channel_or_a_merged_incident() {
     team.office.run("pd merge 2 --into 1");
     let reply = team.send_command(&team.command_fields("bob", &second().unwrap().id, "note restarted it"));
     assert_contains_all(&reply, &["Nothing was done", "merged into #1"]);
+    assert_contains_all(&team.command("bob", "update 2 fixed soon"), &["Nothing was done", "merged into #1"]);
 }

@@ -1,5 +1,6 @@
 //! The topic and the user group that follow who is on call.
 
+use pd_kit::mocks::slack::Failure;
 use pd_kit::mocks::slack_workspace::{Group, member_id};
 
 use super::Team;
@@ -41,11 +42,6 @@ fn topic_and_group_follow_several_schedules_with_overrides_and_time_off() {
     team.office.run("pd away today..tomorrow --user bob --yes");
     team.wait_for_on_call("carol (primary), carol (backup)", &["carol"]);
     assert_eq!(team.slack.calls("conversations.setTopic"), 3);
-
-    team.office.run("pd channel set ops --on-call '' --user-group ''");
-    team.wait_until("both are cleared", || {
-        team.group().is_disabled && team.topic() == "Runbooks are in the wiki"
-    });
     assert_eq!(team.slack.rejected(), [""; 0]);
 }
 
@@ -62,4 +58,17 @@ fn existing_group_is_changed_only_if_its_description_allows_it() {
 
     team.slack.workspace(|workspace| workspace.groups[0].description = "Managed by pd".to_owned());
     team.wait_for_on_call("bob (primary)", &["bob"]);
+}
+
+/// With two servers, the failures make the other one take over.
+#[test]
+fn removed_settings_are_cleared_after_slack_recovers() {
+    let team = Team::start("");
+    team.office.run("pd channel set ops --on-call primary --user-group store-oncall");
+    team.wait_for_on_call("bob (primary)", &["bob"]);
+    (0..3).for_each(|_| team.slack.fail_method_once("conversations.setTopic", Failure::Unavailable));
+    team.office.run("pd channel set ops --on-call '' --user-group ''");
+    team.wait_until("both are cleared", || {
+        team.group().is_disabled && team.topic() == "Runbooks are in the wiki"
+    });
 }
