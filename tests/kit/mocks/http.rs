@@ -151,9 +151,14 @@ impl Server {
     /// # Panics
     /// Panics if fewer requests have arrived after `limit`.
     pub fn wait_for(&self, count: usize, limit: Duration) -> Vec<Request> {
-        let enough = |record: &mut Record| (record.requests.len() >= count).then(|| record.requests.clone());
-        let got = self.record.wait(limit, enough);
-        got.unwrap_or_else(|| panic!("{count} requests expected in {limit:?}, got {}", self.requests().len()))
+        self.wait_for_count(count, limit);
+        self.requests()
+    }
+
+    /// Like [`wait_for`](Self::wait_for), but does not spend time on copying the requests.
+    pub fn wait_for_count(&self, count: usize, limit: Duration) {
+        let arrived = self.record.wait(limit, |record| (record.requests.len() >= count).then_some(()));
+        assert!(arrived.is_some(), "{count} requests expected in {limit:?}, got {}", self.requests().len());
     }
 }
 
