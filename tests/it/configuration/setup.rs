@@ -39,7 +39,7 @@ fn dry_run_prints_equivalent_config_without_applying_it() {
         assert_eq!(run(&by_commands, export), run(&by_files, export), "{command}");
     }
     for (incomplete, missing) in [
-        ("user contact add bob", "<ADDRESS>"),
+        ("user contact add bob", "<TYPE>"),
         ("team create", "<NAME>"),
         ("forward create shop URL", "<URL>"),
         ("forward create shop pagerduty", "--key-file"),
