@@ -80,9 +80,9 @@ fn holidays_apply_to_a_user_team_site_or_calendar() {
 #[test]
 fn recurrence_limit_is_shared_across_holiday_files() {
     let rig = start();
-    // This file's daily recurrence rule starts in the year 1. Expanding it uses a third of the recurrence limit for
-    // one request.
-    let file = "BEGIN:VCALENDAR\nBEGIN:VEVENT\nDTSTART;VALUE=DATE:00010101\nRRULE:FREQ=DAILY;COUNT=999999\nEND:VEVENT\nEND:VCALENDAR";
+    // This file's recurrence rule starts in the year 1. Expanding it uses about 4% of the recurrence limit for one
+    // request. A daily rule would be slow enough to reach the time limit first on a busy machine.
+    let file = "BEGIN:VCALENDAR\nBEGIN:VEVENT\nDTSTART;VALUE=DATE:00010101\nRRULE:FREQ=YEARLY;BYMONTH=1;BYMONTHDAY=1;COUNT=999999\nEND:VEVENT\nEND:VCALENDAR";
     let report = |files: usize| {
         let body = json!({"holidays": vec![file; files]}).to_string();
         rig.request("POST", "/reports/people", Some(body.as_bytes())).unwrap()
