@@ -101,6 +101,11 @@ impl Server {
         self.record.with(|record| record.messages.clone())
     }
 
+    /// Like [`messages`](Self::messages), but skips the first `count`.
+    pub fn messages_after(&self, count: usize) -> Vec<Fields> {
+        self.record.with(|record| record.messages[count..].to_vec())
+    }
+
     /// Acknowledges all ringing messages, as a user would on their phone.
     pub fn confirm(&self) {
         self.record.with(|record| record.ringing.values_mut().for_each(|message| message.confirmed = true));

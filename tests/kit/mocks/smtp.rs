@@ -204,6 +204,11 @@ impl Server {
         self.record.with(|record| record.emails.clone())
     }
 
+    /// Like [`emails`](Self::emails), but skips the first `count`.
+    pub fn emails_after(&self, count: usize) -> Vec<Email> {
+        self.record.with(|record| record.emails[count..].to_vec())
+    }
+
     pub fn connections(&self) -> usize {
         self.record.with(|record| record.connections)
     }

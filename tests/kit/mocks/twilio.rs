@@ -124,6 +124,11 @@ impl Server {
         self.record.with(|record| sent_to(record, to))
     }
 
+    /// Returns the messages and calls sent to any number, in order, except for the first `count`.
+    pub fn sent_after(&self, count: usize) -> Vec<Sent> {
+        self.record.with(|record| record.sent[count..].to_vec())
+    }
+
     /// Blocks until `count` messages or calls have been sent to a number, and returns the last of them.
     ///
     /// # Panics

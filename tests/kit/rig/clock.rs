@@ -12,6 +12,8 @@ use super::system::PRELOAD;
 /// The name of the file in the home directory that controls the clock. Its length in bytes is the clock's offset in
 /// seconds.
 const AHEAD_FILE: &str = "clock-ahead";
+/// Like [`AHEAD_FILE`], for the monotonic clock.
+const MONOTONIC_AHEAD_FILE: &str = "monotonic-ahead";
 
 impl Rig {
     /// Freezes the clock at this Unix time, in seconds. Takes effect at the next start.
@@ -26,19 +28,36 @@ impl Rig {
         self.load_clock_shim("CLOCK_AHEAD", file.to_str().unwrap());
     }
 
+    /// Like [`control_clock`](Self::control_clock), but also enables
+    /// [`advance_monotonic_clock`](Self::advance_monotonic_clock). Linux only.
+    pub fn control_both_clocks(&mut self) {
+        static BUILT: OnceLock<PathBuf> = OnceLock::new();
+        let file = self.home().join(MONOTONIC_AHEAD_FILE);
+        std::fs::write(&file, "").unwrap();
+        self.preload(BUILT.get_or_init(|| compile("monotonic.c", "libmonotonic.so", &["-shared", "-fPIC"])));
+        self.set_env("MONOTONIC_AHEAD", file.to_str().unwrap());
+        self.control_clock();
+    }
+
+    /// Advances the monotonic clock by whole seconds. Background jobs and retry budgets run on that clock, and so do
+    /// timeouts, so a large step fails the work that is in progress.
+    pub fn advance_monotonic_clock(&self, duration: Duration) {
+        self.change_clock(MONOTONIC_AHEAD_FILE, |ahead| ahead + duration.as_secs());
+    }
+
     /// Advances the clock by whole seconds. Timers that become due fire, at the latest, when the server processes
     /// its next input.
     pub fn advance_clock(&self, duration: Duration) {
-        self.change_clock(|ahead| ahead + duration.as_secs());
+        self.change_clock(AHEAD_FILE, |ahead| ahead + duration.as_secs());
     }
 
     /// Moves the clock back by whole seconds, undoing some or all of [`advance_clock`](Self::advance_clock).
     pub fn set_clock_back(&self, duration: Duration) {
-        self.change_clock(|ahead| ahead - duration.as_secs());
+        self.change_clock(AHEAD_FILE, |ahead| ahead - duration.as_secs());
     }
 
-    fn change_clock(&self, seconds_ahead: impl FnOnce(u64) -> u64) {
-        let file = OpenOptions::new().write(true).open(self.home().join(AHEAD_FILE));
+    fn change_clock(&self, file: &str, seconds_ahead: impl FnOnce(u64) -> u64) {
+        let file = OpenOptions::new().write(true).open(self.home().join(file));
         let file = file.expect("`control_clock` was called");
         file.set_len(seconds_ahead(file.metadata().unwrap().len())).unwrap();
     }

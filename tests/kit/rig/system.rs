@@ -73,6 +73,11 @@ pub fn assert_idle(pid: u32, period: Duration, wakeups_per_second_max: u32) {
     assert!(poll(Duration::from_secs(30), is_asleep), "a thread never sleeps while the process is idle");
 }
 
+/// Returns how many of a process's threads are running or waiting for a CPU. Linux only.
+pub fn runnable_threads(pid: u32) -> usize {
+    threads(pid).values().filter(|thread| thread.is_runnable).count()
+}
+
 struct Thread {
     is_runnable: bool,
     /// Voluntary context switches.
