@@ -1,0 +1,141 @@
+//! The server under test: its simulated clock, its restarts, and waiting until it has finished its work.
+
+use std::time::Duration;
+
+use pd_base::clock::{Clock as _, SystemClock};
+use pd_base::time::Timestamp;
+use pd_kit::rig::Rig;
+use pd_kit::rig::system::runnable_threads;
+use serde_json::Value;
+
+use crate::calendar::Restart;
+use crate::options::Options;
+use crate::providers::Providers;
+use crate::store::{DiskUse, Store};
+
+const TIMEOUT: Duration = Duration::from_secs(120);
+/// Shorter than the rig's interval, which is about as long as a whole startup.
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
+/// How far the monotonic clock moves at once. Snapshots, truncation and archiving run every 30 s on that clock, so a
+/// second per tick gives them about five rounds a day. A longer step could time out a request to the database.
+const MONOTONIC_STEP: Duration = Duration::from_secs(1);
+/// Number of starts per measurement. The fastest one counts, because a busy machine only ever adds time.
+const STARTS: usize = 5;
+
+pub(crate) struct Server {
+    pub(crate) rig: Rig,
+    // Declared last, so that the database outlives the server.
+    store: Store,
+}
+
+impl Server {
+    pub(crate) fn start(options: &Options, providers: &Providers) -> Self {
+        let store = Store::start(options.store);
+        let mut rig = Rig::prepare("");
+        rig.ignore_topology();
+        if let Some(program) = &options.program {
+            rig.set_program(program);
+        }
+        rig.configure(&format!("{}{}{}", providers.config(&rig), store.initialize(&rig), options.config));
+        rig.control_both_clocks();
+        rig.advance_clock(time_until_monday());
+        rig.up();
+        rig.keep_address();
+        Self { rig, store }
+    }
+
+    pub(crate) fn now(&self) -> Timestamp {
+        Timestamp::parse(self.status()["now"].as_str().unwrap()).unwrap()
+    }
+
+    pub(crate) fn disk_use(&self) -> DiskUse {
+        self.store.disk_use(self.rig.data())
+    }
+
+    pub(crate) fn advance_clocks(&self, wall: Duration) {
+        self.rig.advance_clock(wall);
+        self.rig.advance_monotonic_clock(wall.min(MONOTONIC_STEP));
+    }
+
+    /// Waits until the server is idle. To the server, work that is in progress when the clock jumps looks like a
+    /// stall of ten minutes.
+    pub(crate) fn settle(&self) {
+        let mut idle_at = None;
+        self.wait_until("the server is idle", || {
+            let previous = std::mem::replace(&mut idle_at, self.idle_positions());
+            previous.is_some() && previous == idle_at
+        });
+    }
+
+    /// Returns the stages' positions, or `None` if there is work in progress.
+    fn idle_positions(&self) -> Option<Vec<u64>> {
+        // The status does not show messages that are being sent, but those keep a thread busy in the server or in a
+        // mock provider. The one thread that may run in this process is the caller.
+        if runnable_threads(self.rig.pid()) > 0 || runnable_threads(std::process::id()) > 1 {
+            return None;
+        }
+        let status = self.status();
+        let stages = &status["stages"].as_array().unwrap()[..2];
+        let is_idle = |stage: &Value| stage["backlog"] == 0 && stage["oldest_undone_seconds"] == 0.0;
+        let positions = stages.iter().map(|stage| stage["position"].as_u64().unwrap()).collect();
+        (status["load"]["undone"] == 0 && stages.iter().all(is_idle)).then_some(positions)
+    }
+
+    pub(crate) fn restart(&mut self, restart: Restart) {
+        match restart {
+            Restart::Graceful => assert_eq!(self.rig.term(), Some(0), "the server did not exit cleanly"),
+            Restart::Kill => self.rig.kill9(),
+        }
+        self.rig.spawn();
+        // `/health` would fail for as long as every provider is down.
+        self.wait_for_success("/health?check=intake");
+        self.wait_for_success("/incidents?limit=1");
+    }
+
+    /// Returns the time from the start of the process until it can page. The server is killed before each start, so
+    /// it gets no chance to take a snapshot.
+    pub(crate) fn measure_startup(&mut self) -> Duration {
+        let mut fastest = Duration::MAX;
+        for _ in 0..STARTS {
+            self.rig.kill9();
+            let stopwatch = SystemClock::new();
+            self.rig.spawn();
+            self.wait_for_success("/health");
+            fastest = fastest.min(stopwatch.monotonic());
+        }
+        fastest
+    }
+
+    fn status(&self) -> Value {
+        self.rig.rest("GET", "/status", None)["status"].take()
+    }
+
+    fn wait_for_success(&self, path: &str) {
+        self.wait_until(&format!("{path} succeeds"), || {
+            self.rig.request("GET", path, None).is_ok_and(|response| response.status == 200)
+        });
+    }
+
+    fn wait_until(&self, what: &str, condition: impl FnMut() -> bool) {
+        assert!(poll_quickly(TIMEOUT, condition), "timed out waiting until {what}\n{}", self.rig.output());
+    }
+}
+
+/// Every run starts on a Monday at midnight UTC, so that handoffs fall on the same ticks.
+fn time_until_monday() -> Duration {
+    const WEEK_SECONDS: u64 = 7 * 24 * 60 * 60;
+    let a_monday = Timestamp::parse("2024-01-01T00:00:00Z").unwrap();
+    Duration::from_secs(WEEK_SECONDS - SystemClock::new().now().since(a_monday).as_secs() % WEEK_SECONDS)
+}
+
+/// Polls `condition` until it is true. Returns `false` if that takes longer than `limit`.
+pub(crate) fn poll_quickly(limit: Duration, mut condition: impl FnMut() -> bool) -> bool {
+    let stopwatch = SystemClock::new();
+    while !condition() {
+        if stopwatch.monotonic() > limit {
+            return false;
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    }
+    true
+}
