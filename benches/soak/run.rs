@@ -6,7 +6,7 @@ use pd_kit::bench::server::resident_anonymous;
 use pd_kit::rig::rng::Rng;
 
 use crate::audit::{self, FIRST_PAGE_TICKS_MAX};
-use crate::calendar::{self, Calendar, TICK, TICKS_PER_DAY, TICKS_PER_HOUR};
+use crate::calendar::{self, Calendar, TICKS_PER_DAY, TICKS_PER_HOUR};
 use crate::options::Options;
 use crate::problem::{self, Problem};
 use crate::providers::{Message, Providers};
@@ -19,6 +19,8 @@ const PROBLEMS_PER_DAY: usize = 40;
 const STORM_PROBLEMS_PER_TICK: usize = 40;
 /// Number of problems that begin just before a restart, so that the restart interrupts their pages.
 const PROBLEMS_AT_MIDNIGHT: usize = 2;
+/// Early in the day, so that a restart at midnight has most of a day's entries to replay.
+const PURGE_TICK: u32 = 4 * TICKS_PER_HOUR;
 const CHANGE_TICK: u32 = 10 * TICKS_PER_HOUR;
 const OUTAGE_TICK: u32 = 21 * TICKS_PER_HOUR;
 /// Long enough for an empty retry budget to allow retries again, which takes a minute.
@@ -47,6 +49,10 @@ impl Run {
 
     pub(crate) fn day(&mut self, calendar: Calendar, day: u32) -> Sample {
         for (tick, new_problems) in (0..).zip(self.plan_problems(day)) {
+            if tick == PURGE_TICK {
+                self.server.run_purge_jobs();
+                self.read_pages();
+            }
             if tick == CHANGE_TICK {
                 self.team.change(calendar::change(day), &self.server, &mut self.rng);
             }
@@ -115,7 +121,7 @@ impl Run {
             self.recover_from_outage();
         }
         self.ticks += 1;
-        self.server.advance_clocks(TICK);
+        self.server.skip_tick();
         if self.ticks.is_multiple_of(TICKS_PER_HOUR) || self.problems.iter().any(Problem::awaits_page) {
             self.ping();
         }
@@ -127,13 +133,12 @@ impl Run {
     }
 
     /// Ends the outage, and plays the time right after it second by second. Retry budgets refill on the monotonic
-    /// clock, so at a second per tick, retries would take hours to resume.
+    /// clock, so with ticks alone, retries would take hours to resume.
     fn recover_from_outage(&mut self) {
         self.providers.end_outage();
         for _ in 0..RECOVERY_SECONDS {
-            self.server.advance_clocks(Duration::from_secs(1));
             self.ping();
-            self.server.settle();
+            self.server.skip_second();
         }
         self.read_pages();
     }

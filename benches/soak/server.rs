@@ -8,7 +8,7 @@ use pd_kit::rig::Rig;
 use pd_kit::rig::system::runnable_threads;
 use serde_json::Value;
 
-use crate::calendar::Restart;
+use crate::calendar::{Restart, TICK};
 use crate::options::Options;
 use crate::providers::Providers;
 use crate::store::{DiskUse, Store};
@@ -16,9 +16,11 @@ use crate::store::{DiskUse, Store};
 const TIMEOUT: Duration = Duration::from_secs(120);
 /// Shorter than the rig's interval, which is about as long as a whole startup.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
-/// How far the monotonic clock moves at once. Snapshots, truncation and archiving run every 30 s on that clock, so a
-/// second per tick gives them about five rounds a day. A longer step could time out a request to the database.
-const MONOTONIC_STEP: Duration = Duration::from_secs(1);
+/// How far the monotonic clock moves at once. From 400 ms, the server takes a step for overload and holds its jobs.
+const MONOTONIC_STEP: Duration = Duration::from_millis(333);
+const PURGE_JOBS: [&str; 4] = ["incidents journal", "notify journal", "doors", "archiving"];
+/// One to finish the round in progress, and a whole one.
+const PURGE_ROUNDS: u64 = 2;
 /// Number of starts per measurement. The fastest one counts, because a busy machine only ever adds time.
 const STARTS: usize = 5;
 
@@ -52,9 +54,43 @@ impl Server {
         self.store.disk_use(self.rig.data())
     }
 
-    pub(crate) fn advance_clocks(&self, wall: Duration) {
-        self.rig.advance_clock(wall);
-        self.rig.advance_monotonic_clock(wall.min(MONOTONIC_STEP));
+    /// Moves the wall clock by a tick, and the monotonic clock by a single step.
+    pub(crate) fn skip_tick(&self) {
+        self.rig.advance_clock(TICK);
+        self.rig.advance_monotonic_clock(MONOTONIC_STEP);
+    }
+
+    /// Moves both clocks by a second.
+    pub(crate) fn skip_second(&self) {
+        self.rig.advance_clock(Duration::from_secs(1));
+        for _ in 0..3 {
+            self.rig.advance_monotonic_clock(MONOTONIC_STEP);
+            self.settle();
+        }
+    }
+
+    /// Runs the monotonic clock until the jobs that free space have caught up. They run every 30 s and pause after
+    /// each step, so the ticks alone give them too little time for a day's work.
+    pub(crate) fn run_purge_jobs(&self) {
+        // The server only replaces an intake journal that has been quiet for 30 s.
+        self.rig.advance_clock(Duration::from_secs(31));
+        let before = self.purge_rounds();
+        self.wait_until("the purge jobs have caught up", || {
+            // A job rests ten times as long as its step took, so avoid moving the clock during one.
+            if runnable_threads(self.rig.pid()) > 0 {
+                return false;
+            }
+            self.rig.advance_monotonic_clock(MONOTONIC_STEP);
+            self.purge_rounds().iter().zip(before).all(|(rounds, before)| *rounds >= before + PURGE_ROUNDS)
+        });
+        self.settle();
+    }
+
+    fn purge_rounds(&self) -> [u64; PURGE_JOBS.len()] {
+        let status = self.status();
+        let jobs = status["jobs"].as_array().unwrap();
+        PURGE_JOBS
+            .map(|name| jobs.iter().find(|job| job["name"] == name).unwrap()["rounds"].as_u64().unwrap())
     }
 
     /// Waits until the server is idle. To the server, work that is in progress when the clock jumps looks like a

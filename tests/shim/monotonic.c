@@ -1,6 +1,6 @@
 /* Moves the monotonic clock of a process forward.
  *
- *   MONOTONIC_AHEAD  names a file; the clock is ahead by a second for each of its bytes
+ *   MONOTONIC_AHEAD  names a file; the clock is ahead by a millisecond for each of its bytes
  *
  * To be preloaded before clock.c (64-bit Linux with glibc).
  */
@@ -14,10 +14,17 @@
 #include <time.h>
 #include <unistd.h>
 
-static time_t seconds_ahead(void) {
+static long long nanoseconds_ahead(void) {
     const char *ahead = getenv("MONOTONIC_AHEAD");
     struct stat file;
-    return ahead && stat(ahead, &file) == 0 ? file.st_size : 0;
+    return ahead && stat(ahead, &file) == 0 ? file.st_size * 1000000LL : 0;
+}
+
+static struct timespec shifted(struct timespec time, long long nanoseconds) {
+    long long total = time.tv_sec * 1000000000LL + time.tv_nsec + nanoseconds;
+    if (total < 0)
+        total = 0;
+    return (struct timespec){.tv_sec = total / 1000000000, .tv_nsec = total % 1000000000};
 }
 
 int clock_gettime(clockid_t clock, struct timespec *shown) {
@@ -26,7 +33,7 @@ int clock_gettime(clockid_t clock, struct timespec *shown) {
         next = dlsym(RTLD_NEXT, "clock_gettime");
     int result = next(clock, shown);
     if (result == 0 && clock == CLOCK_MONOTONIC)
-        shown->tv_sec += seconds_ahead();
+        *shown = shifted(*shown, nanoseconds_ahead());
     return result;
 }
 
@@ -45,9 +52,7 @@ long syscall(long number, ...) {
 
     struct timespec deadline;
     if (number == SYS_futex && ((int)arguments[1] & ~FUTEX_PRIVATE_FLAG) == FUTEX_WAIT_BITSET && arguments[3]) {
-        deadline = *(const struct timespec *)arguments[3];
-        time_t ahead = seconds_ahead();
-        deadline.tv_sec = deadline.tv_sec > ahead ? deadline.tv_sec - ahead : 0;
+        deadline = shifted(*(const struct timespec *)arguments[3], -nanoseconds_ahead());
         arguments[3] = (long)&deadline;
     }
     return next(number, arguments[0], arguments[1], arguments[2], arguments[3], arguments[4], arguments[5]);

@@ -12,7 +12,7 @@ use super::system::PRELOAD;
 /// The name of the file in the home directory that controls the clock. Its length in bytes is the clock's offset in
 /// seconds.
 const AHEAD_FILE: &str = "clock-ahead";
-/// Like [`AHEAD_FILE`], for the monotonic clock.
+/// Like [`AHEAD_FILE`], for the monotonic clock and in milliseconds.
 const MONOTONIC_AHEAD_FILE: &str = "monotonic-ahead";
 
 impl Rig {
@@ -39,10 +39,10 @@ impl Rig {
         self.control_clock();
     }
 
-    /// Advances the monotonic clock by whole seconds. Background jobs and retry budgets run on that clock, and so do
-    /// timeouts, so a large step fails the work that is in progress.
+    /// Advances the monotonic clock, on which background jobs and retry budgets run. The server sees a step as a
+    /// stall: it counts as event loop lag, and can time out the work that is in progress.
     pub fn advance_monotonic_clock(&self, duration: Duration) {
-        self.change_clock(MONOTONIC_AHEAD_FILE, |ahead| ahead + duration.as_secs());
+        self.change_clock(MONOTONIC_AHEAD_FILE, |ahead| ahead + duration.as_millis() as u64);
     }
 
     /// Advances the clock by whole seconds. Timers that become due fire, at the latest, when the server processes
@@ -56,10 +56,10 @@ impl Rig {
         self.change_clock(AHEAD_FILE, |ahead| ahead - duration.as_secs());
     }
 
-    fn change_clock(&self, file: &str, seconds_ahead: impl FnOnce(u64) -> u64) {
+    fn change_clock(&self, file: &str, new_offset: impl FnOnce(u64) -> u64) {
         let file = OpenOptions::new().write(true).open(self.home().join(file));
         let file = file.expect("`control_clock` was called");
-        file.set_len(seconds_ahead(file.metadata().unwrap().len())).unwrap();
+        file.set_len(new_offset(file.metadata().unwrap().len())).unwrap();
     }
 
     /// Returns lines for a [`shell`](Self::shell) script that make subsequent commands use the server's clock.
