@@ -54,7 +54,7 @@ pub(crate) fn run(options: &Options, against: &str) {
 }
 
 /// Formats a comparison of two series, each with one value per round.
-fn comparison(ours: &[f64], theirs: &[f64]) -> String {
+pub(crate) fn comparison(ours: &[f64], theirs: &[f64]) -> String {
     let ratios: Vec<f64> = ours.iter().zip(theirs).map(|(ours, theirs)| ours / theirs).collect();
     format!(
         "{} against {}, ratio {}",

@@ -14,7 +14,7 @@
 //! `--buffer` compares the throughput on a healthy PostgreSQL with and without the outage buffer.
 //!
 //! `--against PROGRAM` compares end-to-end performance with another release, and with Alertmanager if it is
-//! installed.
+//! installed. With `--instructions`, it compares the instructions per event instead, which needs valgrind.
 //!
 //! The server has the configuration of a fresh installation: one user, whose only contact method is the console.
 //! `pd serve` runs on a terminal, so each incident's page is printed there. For comparison, the server is also run
@@ -25,6 +25,7 @@
 
 mod comparator;
 mod compare;
+mod instructions;
 mod overload;
 mod postgres;
 mod quorum;
@@ -102,7 +103,11 @@ fn main() -> ExitCode {
     }
     let options = Options::read(&arguments);
     if let Some(against) = arguments.windows(2).find(|pair| pair[0] == "--against") {
-        compare::run(&options, &against[1]);
+        if arguments.iter().any(|argument| argument == "--instructions") {
+            instructions::run(&options, &against[1]);
+        } else {
+            compare::run(&options, &against[1]);
+        }
         return ExitCode::SUCCESS;
     }
     if arguments.iter().any(|argument| argument == "--buffer") {
