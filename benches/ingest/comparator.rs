@@ -93,6 +93,7 @@ pub(crate) fn run(file: Option<PathBuf>) {
             has_successor: false,
             trusted_proxies: Vec::new(),
             router,
+            fast_path: None,
             connections: 10_000,
             client_timeout: std::time::Duration::from_secs(20),
             counts: Arc::default(),

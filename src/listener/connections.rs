@@ -278,7 +278,9 @@ impl ConnectionTable {
     fn change(&mut self, id: Id, now: Duration, change: impl FnOnce(&mut Connection)) {
         let Some(connection) = self.open.get_mut(&id) else { return };
         let idle = &mut self.idle[usize::from(connection.local)];
-        idle.remove(&(connection.since, id));
+        if !connection.is_busy() {
+            idle.remove(&(connection.since, id));
+        }
         change(connection);
         connection.since = now;
         if !connection.is_evicted && !connection.is_busy() {

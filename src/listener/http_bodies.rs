@@ -30,7 +30,6 @@ const DRAIN_BYTES_MIN: u64 = 64 << 10;
 const DRAIN_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// A connection's entry in the table.
-#[derive(Clone)]
 pub(crate) struct ConnectionHandle {
     pub(crate) table: SharedTable,
     pub(crate) id: Id,
@@ -39,7 +38,7 @@ pub(crate) struct ConnectionHandle {
     pub(crate) read_timeout: Duration,
     /// Whether this is an HTTP/2 connection. Its requests are multiplexed, so incoming data does not necessarily
     /// start a new request.
-    pub(crate) is_http2: Arc<AtomicBool>,
+    pub(crate) is_http2: AtomicBool,
 }
 
 impl ConnectionHandle {
@@ -56,10 +55,10 @@ pub(crate) fn lock(table: &SharedTable) -> MutexGuard<'_, ConnectionTable> {
 }
 
 /// A guard that counts a request as running until it is dropped.
-pub(crate) struct RunningRequest(ConnectionHandle);
+pub(crate) struct RunningRequest(Arc<ConnectionHandle>);
 
 impl RunningRequest {
-    pub(crate) fn begin(entry: ConnectionHandle) -> Self {
+    pub(crate) fn begin(entry: Arc<ConnectionHandle>) -> Self {
         entry.with(ConnectionTable::on_request_start);
         Self(entry)
     }
@@ -73,7 +72,7 @@ impl Drop for RunningRequest {
 
 /// Tracks whether sending is blocked until the client reads more data, and reports that to the table.
 struct Backpressure {
-    entry: ConnectionHandle,
+    entry: Arc<ConnectionHandle>,
     is_blocked: bool,
 }
 
@@ -96,40 +95,41 @@ impl Drop for Backpressure {
 /// until they have sent the whole request, even if the server has already rejected the request.
 pub(crate) struct ResponseBody {
     body: Body,
-    /// The unread remainder of the request body, which is read and discarded.
-    unread_request: Option<TimedBody>,
-    /// The monotonic deadline for draining the request.
-    drain_deadline: Duration,
+    unread_request: Option<Box<Drain>>,
     backpressure: Backpressure,
     _request: RunningRequest,
+}
+
+/// The unread remainder of a request body, which is read and discarded until the monotonic `deadline`.
+struct Drain {
+    body: TimedBody,
+    deadline: Duration,
 }
 
 impl ResponseBody {
     pub(crate) fn wrap(
         request: RunningRequest,
         response: Response,
-        unread: &UnreadBody,
+        unread: Option<UnreadBody>,
     ) -> http::Response<Self> {
         let (mut head, body) = response.into_parts();
-        let rest = unread.lock().unwrap_or_else(PoisonError::into_inner).take();
-        if rest.is_some() {
+        let rest = unread.and_then(|unread| unread.lock().unwrap_or_else(PoisonError::into_inner).take());
+        let unread_request =
+            rest.map(|body| Box::new(Drain { body, deadline: request.0.clock.monotonic() + DRAIN_TIME_MAX }));
+        if unread_request.is_some() {
             // Remove `Content-Length`. Otherwise, the client would consider the response complete before the
             // request is drained.
             head.headers.remove(CONTENT_LENGTH);
         }
-        let drain_deadline = request.0.clock.monotonic() + DRAIN_TIME_MAX;
-        let backpressure = Backpressure { entry: request.0.clone(), is_blocked: false };
-        http::Response::from_parts(
-            head,
-            Self { body, unread_request: rest, drain_deadline, backpressure, _request: request },
-        )
+        let backpressure = Backpressure { entry: Arc::clone(&request.0), is_blocked: false };
+        http::Response::from_parts(head, Self { body, unread_request, backpressure, _request: request })
     }
 
     /// Reads and discards the rest of the request body.
     fn poll_drain(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        while let Some(rest) = &mut self.unread_request {
-            match ready!(rest.poll_frame(cx)) {
-                Some(Ok(_)) if rest.clock.monotonic() < self.drain_deadline => {}
+        while let Some(drain) = &mut self.unread_request {
+            match ready!(drain.body.poll_frame(cx)) {
+                Some(Ok(_)) if drain.body.entry.clock.monotonic() < drain.deadline => {}
                 Some(_) | None => self.unread_request = None,
             }
         }
@@ -169,30 +169,33 @@ impl HttpBody for ResponseBody {
 /// Receives the unread remainder of a request body when the handler drops it.
 pub(crate) type UnreadBody = Arc<Mutex<Option<TimedBody>>>;
 
+/// Whether a request body may be so long that the client blocks if the handler does not read it.
+pub(crate) fn may_need_draining(body: &Incoming) -> bool {
+    body.size_hint().upper().is_none_or(|bytes| bytes > DRAIN_BYTES_MIN)
+}
+
 /// The request body that a handler reads.
 pub(crate) struct RequestBody {
     /// `None` only while this value is being dropped.
     body: Option<TimedBody>,
-    unread: UnreadBody,
+    /// `None` if the body is never drained.
+    unread: Option<UnreadBody>,
 }
 
 impl RequestBody {
-    pub(crate) fn new(body: Incoming, entry: &ConnectionHandle) -> Self {
-        Self { body: Some(TimedBody::new(body, entry)), unread: UnreadBody::default() }
-    }
-
-    pub(crate) fn unread(&self) -> UnreadBody {
-        Arc::clone(&self.unread)
+    pub(crate) fn new(body: Incoming, entry: &Arc<ConnectionHandle>, unread: Option<UnreadBody>) -> Self {
+        Self { body: Some(TimedBody::new(body, entry)), unread }
     }
 }
 
 impl Drop for RequestBody {
     fn drop(&mut self) {
+        let Some(unread) = &self.unread else { return };
         let rest = self.body.take().filter(|body| {
             let more = body.body.size_hint().lower().max(body.received);
             !body.is_done && !body.body.is_end_stream() && more > DRAIN_BYTES_MIN
         });
-        *self.unread.lock().unwrap_or_else(PoisonError::into_inner) = rest;
+        *unread.lock().unwrap_or_else(PoisonError::into_inner) = rest;
     }
 }
 
@@ -220,8 +223,7 @@ impl HttpBody for RequestBody {
 /// client counts.
 pub(crate) struct TimedBody {
     body: Incoming,
-    clock: SharedClock,
-    read_timeout: Duration,
+    entry: Arc<ConnectionHandle>,
     received: u64,
     /// Whether the body has ended or failed.
     is_done: bool,
@@ -231,16 +233,15 @@ pub(crate) struct TimedBody {
 }
 
 impl TimedBody {
-    fn new(body: Incoming, entry: &ConnectionHandle) -> Self {
-        let clock = Arc::clone(&entry.clock);
-        let read_timeout = entry.read_timeout;
-        Self { body, clock, read_timeout, received: 0, is_done: false, waited: Duration::ZERO, waiting: None }
+    fn new(body: Incoming, entry: &Arc<ConnectionHandle>) -> Self {
+        let entry = Arc::clone(entry);
+        Self { body, entry, received: 0, is_done: false, waited: Duration::ZERO, waiting: None }
     }
 
     fn poll_frame(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, axum::BoxError>>> {
         if let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(cx) {
             if let Some((since, _)) = self.waiting.take() {
-                self.waited += self.clock.monotonic().saturating_sub(since);
+                self.waited += self.entry.clock.monotonic().saturating_sub(since);
             }
             if let Some(data) = frame.as_ref().and_then(|frame| frame.as_ref().ok()?.data_ref()) {
                 self.received += data.len() as u64;
@@ -250,17 +251,17 @@ impl TimedBody {
         }
         let (_, timeout) = self.waiting.get_or_insert_with(|| {
             let allowed =
-                self.read_timeout + Duration::from_millis(self.received * 1000 / BYTES_PER_SECOND_MIN);
-            let clock = Arc::clone(&self.clock);
+                self.entry.read_timeout + Duration::from_millis(self.received * 1000 / BYTES_PER_SECOND_MIN);
+            let clock = Arc::clone(&self.entry.clock);
             let left = allowed.saturating_sub(self.waited);
-            (self.clock.monotonic(), async move { clock.sleep(left).await }.boxed())
+            (clock.monotonic(), async move { clock.sleep(left).await }.boxed())
         });
         if !self.is_done {
             ready!(timeout.as_mut().poll(cx));
             self.is_done = true;
         }
         let error =
-            format!("the body arrived too slowly: {} bytes in {:?}", self.received, self.read_timeout);
+            format!("the body arrived too slowly: {} bytes in {:?}", self.received, self.entry.read_timeout);
         Poll::Ready(Some(Err(io::Error::new(io::ErrorKind::TimedOut, error).into())))
     }
 }
@@ -269,13 +270,13 @@ impl TimedBody {
 /// reading.
 pub(crate) struct MonitoredStream<I> {
     stream: I,
-    entry: ConnectionHandle,
+    entry: Arc<ConnectionHandle>,
     backpressure: Backpressure,
 }
 
 impl<I> MonitoredStream<I> {
-    pub(crate) fn new(stream: I, entry: ConnectionHandle) -> Self {
-        Self { stream, backpressure: Backpressure { entry: entry.clone(), is_blocked: false }, entry }
+    pub(crate) fn new(stream: I, entry: Arc<ConnectionHandle>) -> Self {
+        Self { stream, backpressure: Backpressure { entry: Arc::clone(&entry), is_blocked: false }, entry }
     }
 
     fn report_backpressure<T>(&mut self, sent: Poll<io::Result<T>>) -> Poll<io::Result<T>> {

@@ -20,8 +20,9 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::{ConnectInfo, Request};
 use axum::response::{IntoResponse as _, Response};
+use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, join_all};
-use http::{HeaderValue, StatusCode, Version, header};
+use http::{HeaderValue, Method, StatusCode, Version, header};
 use http_body_util::{BodyExt as _, Limited};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
@@ -40,6 +41,7 @@ use tower::ServiceExt as _;
 use crate::connections::{AdmissionResult, CloseSignal, ConnectionTable, SharedTable};
 use crate::http_bodies::{
     ConnectionHandle, MonitoredStream, RequestBody, ResponseBody, RunningRequest, UnreadBody, lock,
+    may_need_draining,
 };
 
 /// Maximum size of a request's headers. It is generous because browsers also send the cookies of other sites on the
@@ -78,6 +80,21 @@ pub struct Socket {
     pub tls: Option<watch::Receiver<Arc<rustls::ServerConfig>>>,
 }
 
+/// A `POST` endpoint that is served without the router, because routing would cost about as much as the handler.
+/// The router must have the same endpoint, for the other methods and for other spellings of the path.
+#[derive(Clone)]
+pub struct FastPath {
+    pub path: &'static str,
+    /// Its requests do not have the client's address.
+    pub handler: Arc<dyn Fn(Request) -> BoxFuture<'static, Response> + Send + Sync>,
+}
+
+impl FastPath {
+    fn matches(&self, request: &Request) -> bool {
+        request.method() == Method::POST && request.uri().path() == self.path
+    }
+}
+
 pub struct Listener {
     pub sockets: Vec<Socket>,
     /// Whether the sockets outlive this process. If they do, connections that arrive after shutdown begins are
@@ -86,6 +103,7 @@ pub struct Listener {
     /// Reverse proxies whose `X-Forwarded-For` header is trusted.
     pub trusted_proxies: Vec<Cidr>,
     pub router: Router,
+    pub fast_path: Option<FastPath>,
     /// Maximum number of open connections.
     pub connections: usize,
     /// How long a client may take to send a request, and how long it may stall while sending a body.
@@ -134,7 +152,21 @@ impl ConnectionCounts {
 struct Shared {
     trusted_proxies: Vec<Cidr>,
     router: Router,
+    fast_path: Option<FastPath>,
     shutdown: CancellationToken,
+}
+
+impl Shared {
+    fn respond(&self, mut request: Request, peer: Option<SocketAddr>) -> BoxFuture<'static, Response> {
+        if let Some(fast_path) = self.fast_path.as_ref().filter(|fast_path| fast_path.matches(&request)) {
+            return (fast_path.handler)(request);
+        }
+        if let Some(peer) = peer {
+            let client = client_address::client_address(peer, request.headers(), &self.trusted_proxies);
+            request.extensions_mut().insert(ConnectInfo(client));
+        }
+        Box::pin(self.router.clone().oneshot(request).map(|Ok(response)| response))
+    }
 }
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
@@ -171,6 +203,7 @@ impl Listener {
         let shared_state = Arc::new(Shared {
             trusted_proxies: self.trusted_proxies.clone(),
             router: self.router.clone(),
+            fast_path: self.fast_path.clone(),
             shutdown: self.shutdown.clone(),
         });
         let accepting = async |socket: &Socket| {
@@ -183,12 +216,13 @@ impl Listener {
                     self.clock.sleep(delay).await;
                 };
                 if let AdmissionResult::Admitted(id, close) = admission {
-                    let table = Arc::clone(&table);
-                    let clock = Arc::clone(&self.clock);
-                    let client_timeout = self.client_timeout;
-                    let shared = Arc::new(AtomicBool::new(false));
-                    let entry =
-                        ConnectionHandle { table, id, clock, read_timeout: client_timeout, is_http2: shared };
+                    let entry = Arc::new(ConnectionHandle {
+                        table: Arc::clone(&table),
+                        id,
+                        clock: Arc::clone(&self.clock),
+                        read_timeout: self.client_timeout,
+                        is_http2: AtomicBool::new(false),
+                    });
                     let serving =
                         serve(Arc::clone(&http), stream, tls, Arc::clone(&shared_state), entry, close);
                     tasks.spawn(serving);
@@ -266,10 +300,10 @@ async fn serve(
     stream: TcpStream,
     tls: Option<TlsAcceptor>,
     shared_state: Arc<Shared>,
-    entry: ConnectionHandle,
+    entry: Arc<ConnectionHandle>,
     close: CloseSignal,
 ) {
-    let _guard = TableEntry(entry.clone());
+    let _guard = TableEntry(Arc::clone(&entry));
     let peer = stream.peer_addr().ok();
     let serving = async {
         let Some(tls) = tls else {
@@ -293,7 +327,7 @@ async fn serve(
 }
 
 /// A guard that removes a connection from the table when dropped.
-struct TableEntry(ConnectionHandle);
+struct TableEntry(Arc<ConnectionHandle>);
 
 impl Drop for TableEntry {
     fn drop(&mut self) {
@@ -306,7 +340,7 @@ async fn serve_http<I>(
     stream: I,
     peer: Option<SocketAddr>,
     shared_state: &Arc<Shared>,
-    entry: &ConnectionHandle,
+    entry: &Arc<ConnectionHandle>,
     close: &CloseSignal,
 ) -> Result<(), BoxError>
 where
@@ -314,31 +348,26 @@ where
 {
     let service = service_fn(|request: Request<Incoming>| {
         entry.is_http2.store(request.version() == Version::HTTP_2, Relaxed);
-        let running = RunningRequest::begin(entry.clone());
+        let running = RunningRequest::begin(Arc::clone(entry));
         // Only plain HTTP/1.1 requests need to have their unread body drained. A client that is waiting for
         // `100 Continue` does not send the body after a rejection, and HTTP/2 can reset the stream without closing
         // the connection.
         let sends_full_body =
             request.version() == Version::HTTP_11 && !request.headers().contains_key(header::EXPECT);
-        let mut request = request.map(|body| RequestBody::new(body, entry));
-        if let Some(peer) = peer {
-            let client =
-                client_address::client_address(peer, request.headers(), &shared_state.trusted_proxies);
-            request.extensions_mut().insert(ConnectInfo(client));
-        }
-        let unread = if sends_full_body { request.body().unread() } else { UnreadBody::default() };
+        let unread = (sends_full_body && may_need_draining(request.body())).then(UnreadBody::default);
         let is_http1 = request.version() != Version::HTTP_2;
+        let request = request.map(|body| Body::new(RequestBody::new(body, entry, unread.clone())));
+        let handler = shared_state.respond(request, peer);
         let shared_state = Arc::clone(shared_state);
-        let handler = shared_state.router.clone().oneshot(request.map(Body::new));
         async move {
-            let mut response = handler.await?;
+            let mut response = handler.await;
             if is_http1 && shared_state.shutdown.is_cancelled() {
                 response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
             }
-            Ok::<_, Infallible>(ResponseBody::wrap(running, response, &unread))
+            Ok::<_, Infallible>(ResponseBody::wrap(running, response, unread))
         }
     });
-    let stream = TokioIo::new(MonitoredStream::new(stream, entry.clone()));
+    let stream = TokioIo::new(MonitoredStream::new(stream, Arc::clone(entry)));
     let mut connection = pin!(http.serve_connection(stream, service));
     tokio::select! {
         biased;

@@ -117,6 +117,7 @@ pub(super) async fn serve(
         has_successor: sockets.outlive_process(),
         trusted_proxies: options.config.trusted_proxies.clone(),
         router: gate.router(server.events.clone()),
+        fast_path: Some(StartGate::fast_path(server.events.clone())),
         connections: usize::try_from(options.config.limits.connections).unwrap_or(usize::MAX >> 4),
         client_timeout: options.config.limits.client_timeout,
         counts: Arc::clone(&server.sources.load.connections),

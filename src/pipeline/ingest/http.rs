@@ -7,10 +7,11 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::{Body, HttpBody as _};
 use axum::extract::State as Extract;
-use axum::http::{HeaderMap, HeaderValue, Method, Request, StatusCode, header};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Request, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use http_body_util::BodyExt as _;
 use pd_base::clock::{is_timeout, within};
 use pd_domain::event::routing_key::RoutingKey;
@@ -24,6 +25,8 @@ use super::events::{EventIntake, IncomingEvent, InvalidEvent, RejectReason};
 use super::ingest_records::{Origin, VIA_EVENTS};
 use super::{IngestError, heartbeat, with_buffered_header};
 
+const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
+const ROUTING_KEY: HeaderName = HeaderName::from_static("x-routing-key");
 /// Number of bytes reserved for a body before any of it arrives.
 const FIRST_BYTES: usize = 4 << 10;
 /// Timeout for receiving an oversized body, which is truncated before it is stored.
@@ -40,6 +43,8 @@ pub fn router(events: EventIntake) -> Router {
 
 /// Returns only the event routes. They need nothing from the state except the routing keys.
 pub fn events_router(events: EventIntake) -> Router {
+    let enqueue =
+        |Extract(events): Extract<Arc<EventIntake>>, request: Request<Body>| enqueue(events, request);
     Router::new()
         .route(SEND_EVENT.route.path, post(enqueue).fallback(wrong_method))
         .route(&format!("{DRY_RUN_PREFIX}{}", SEND_EVENT.route.path), post(dry_run))
@@ -54,15 +59,25 @@ async fn wrong_method(method: Method) -> Response {
     response
 }
 
-async fn enqueue(Extract(events): Extract<Arc<EventIntake>>, request: Request<Body>) -> Response {
-    // Pin this large future here. Otherwise, `with_buffered_header` would hold several copies of it.
-    let respond = pin!(async {
-        match events.accept_request(request).await {
-            Ok(dedup_key) => json_response(StatusCode::ACCEPTED, &EventResponse::accepted(dedup_key), None),
-            Err(rejection) => events.rejection_response(rejection).await,
-        }
-    });
-    with_buffered_header(respond).await
+/// Handles `POST /v2/enqueue`.
+///
+/// The future is boxed so that it is compiled in this crate, which is optimized for speed.
+#[inline(never)]
+pub fn enqueue(events: Arc<EventIntake>, request: Request<Body>) -> BoxFuture<'static, Response> {
+    let (head, body) = request.into_parts();
+    let headers = head.headers;
+    Box::pin(async move {
+        // Pin this large future here. Otherwise, `with_buffered_header` would hold several copies of it.
+        let respond = pin!(async {
+            match events.accept_request(&headers, body).await {
+                Ok(dedup_key) => {
+                    json_response(StatusCode::ACCEPTED, &EventResponse::accepted(dedup_key), None)
+                }
+                Err(rejection) => events.rejection_response(rejection).await,
+            }
+        });
+        with_buffered_header(respond).await
+    })
 }
 
 /// Validates an event like [`enqueue`], but neither stores it nor records a rejection.
@@ -83,26 +98,19 @@ impl EventIntake {
         self.check_key(&parsed, routing_key).await
     }
 
-    async fn accept_request(&self, request: Request<Body>) -> Result<String, RejectReason> {
-        let (head, body) = request.into_parts();
+    async fn accept_request(&self, headers: &HeaderMap, body: Body) -> Result<String, RejectReason> {
         let record_rejection =
             |key, rejection: &RejectReason| self.rejected(Origin { via: VIA_EVENTS, key }, rejection);
-        let routing_key =
-            key_in_header(&head.headers).inspect_err(|reason| record_rejection(None, reason))?;
+        let routing_key = key_in_header(headers).inspect_err(|reason| record_rejection(None, reason))?;
         let (body, _long) = self
-            .receive(routing_key, &head.headers, body)
+            .receive(routing_key, headers, body)
             .await
             .inspect_err(|reason| record_rejection(routing_key, reason))?;
         // Ignore a malformed idempotency key instead of rejecting the event.
-        let sent_as = head.headers.get("idempotency-key").and_then(|id| id.to_str().ok());
+        let sent_as = headers.get(IDEMPOTENCY_KEY).and_then(|id| id.to_str().ok());
         let sent_as = sent_as.map(str::trim).filter(|id| !id.is_empty()).map(str::to_owned);
-        self.accept(&IncomingEvent {
-            body,
-            routing_key,
-            charset: charset(&head.headers),
-            idempotency_key: sent_as,
-        })
-        .await
+        self.accept(&IncomingEvent { body, routing_key, charset: charset(headers), idempotency_key: sent_as })
+            .await
     }
 
     /// Reads the body of a request from an alert source, within the admission limits.
@@ -226,7 +234,7 @@ impl EventIntake {
 }
 
 fn key_in_header(headers: &HeaderMap) -> Result<Option<RoutingKey>, RejectReason> {
-    let Some(value) = headers.get("x-routing-key") else { return Ok(None) };
+    let Some(value) = headers.get(ROUTING_KEY) else { return Ok(None) };
     let text = value.to_str().unwrap_or_default();
     text.parse()
         .map(Some)
@@ -253,7 +261,8 @@ fn too_large() -> RejectReason {
 
 pub(super) fn json_response(status: StatusCode, body: &EventResponse, retry_after: Option<u64>) -> Response {
     let bytes = serde_json::to_vec(body).expect("strings only");
-    let mut response = (status, bytes).into_response();
+    let mut response = Response::new(Body::from(bytes));
+    *response.status_mut() = status;
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json; charset=utf-8"));
     if let Some(seconds) = retry_after {

@@ -33,7 +33,7 @@ pub use admission::{Admission, Gauge, Limits};
 pub use buffered_header::with_buffered_header;
 pub use commands::{CommandIntake, SubmitError};
 pub use events::{EventIntake, IncomingEvent, InvalidEvent, RejectReason};
-pub use http::{charset, events_router, router};
+pub use http::{charset, enqueue, events_router, router};
 pub use ingest_records::Origin;
 pub(crate) use registration::register_for_replay;
 pub use registration::{FirstIntake, close_others, register};

@@ -7,7 +7,9 @@ use axum::Router;
 use axum::extract::Request;
 use axum::response::IntoResponse;
 use futures_util::FutureExt as _;
+use pd_listener::FastPath;
 use pd_pipeline::ingest::{self, EventIntake};
+use pd_wire::endpoints::SEND_EVENT;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
@@ -26,6 +28,13 @@ impl StartGate {
             let routes = gate.all_routes.get().cloned().unwrap_or_default();
             ingest::with_buffered_header(routes.oneshot(request).map(IntoResponse::into_response)).await
         })
+    }
+
+    /// Serves `POST /v2/enqueue`, which never waits for startup.
+    pub(crate) fn fast_path(events: EventIntake) -> FastPath {
+        let events = Arc::new(events);
+        let handler = move |request| ingest::enqueue(Arc::clone(&events), request);
+        FastPath { path: SEND_EVENT.route.path, handler: Arc::new(handler) }
     }
 
     pub(crate) fn open(self, all_routes: Router) {
