@@ -28,6 +28,7 @@ const NAME_CHARS_MAX: usize = 255;
 /// Maximum size of the event details.
 const DETAILS_BYTES_MAX: usize = 16 * 1024;
 const UPDATE_CHARS_MAX: usize = 4096;
+const TYPICAL_BODY_BYTES: usize = 2048;
 
 /// Returns the message's stable ID. To be unique across installations, it includes the incident's ID, or the
 /// recipient's ID if there is no incident.
@@ -89,7 +90,9 @@ pub(super) fn body(message: &Message, about: &AboutIncident) -> Vec<u8> {
 }
 
 pub(super) fn json(body: &webhook::Body) -> Vec<u8> {
-    serde_json::to_vec(body).expect("a body has string keys")
+    let mut bytes = Vec::with_capacity(TYPICAL_BODY_BYTES);
+    serde_json::to_writer(&mut bytes, body).expect("a body has string keys");
+    bytes
 }
 
 fn with_details(message: &Message, about: &AboutIncident) -> webhook::Body {

@@ -9,7 +9,7 @@ use pd_base::time::Timestamp;
 use pd_domain::id::IncidentNumber;
 use subtle::ConstantTimeEq as _;
 
-use super::{Keyring, Keys, mac};
+use super::{Keyring, Keys};
 
 /// How long a link in a message is valid. This is long enough for a user who was absent for three weeks to read
 /// what happened, but short enough that old messages in a mailbox grant no access.
@@ -120,7 +120,7 @@ fn signature(keys: &Keys, target: LinkTarget, payload: &str) -> String {
         LinkTarget::ContactCard => 0,
     };
     let message = [&signed.to_be_bytes(), payload.as_bytes()].concat();
-    URL_SAFE_NO_PAD.encode(&mac(&keys.links, &message)[..16])
+    URL_SAFE_NO_PAD.encode(&keys.links.sign(&message)[..16])
 }
 
 #[cfg(test)]

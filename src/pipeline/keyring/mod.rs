@@ -62,8 +62,9 @@ pub struct Keyring {
 struct Keys {
     id: String,
     wrapping: LessSafeKey,
-    links: [u8; KEY_BYTES],
-    reply_tokens: [u8; KEY_BYTES],
+    /// Every page has a signed link and a reply token, so these two keys are prepared in advance.
+    links: MacKey,
+    reply_tokens: MacKey,
     codes: [u8; KEY_BYTES],
     peers: [u8; KEY_BYTES],
     /// When this key was replaced by a rotation.
@@ -75,8 +76,8 @@ impl Keys {
         Self {
             id: hex(&mac(key, b"pd key id")[..4]),
             wrapping: cipher(&mac(key, b"pd wrapping key")),
-            links: mac(key, b"pd link key"),
-            reply_tokens: mac(key, b"pd answer key"),
+            links: MacKey::new(&mac(key, b"pd link key")),
+            reply_tokens: MacKey::new(&mac(key, b"pd answer key")),
             codes: mac(key, b"pd code key"),
             peers: mac(key, b"pd peer key"),
             retired_at,
@@ -216,10 +217,21 @@ fn cipher(key: &[u8; KEY_BYTES]) -> LessSafeKey {
     LessSafeKey::new(UnboundKey::new(&AES_256_GCM, key).expect("the key has the cipher's length"))
 }
 
+/// An HMAC-SHA256 key that has already been hashed, which is half the work of signing a short message.
+struct MacKey(Hmac<Sha256>);
+
+impl MacKey {
+    fn new(key: &[u8]) -> Self {
+        Self(Hmac::new_from_slice(key).expect("a key of any length will do"))
+    }
+
+    fn sign(&self, message: &[u8]) -> [u8; 32] {
+        self.0.clone().chain_update(message).finalize().into_bytes().into()
+    }
+}
+
 fn mac(key: &[u8], message: &[u8]) -> [u8; 32] {
-    let mut mac = Hmac::<Sha256>::new_from_slice(key).expect("a key of any length will do");
-    mac.update(message);
-    mac.finalize().into_bytes().into()
+    MacKey::new(key).sign(message)
 }
 
 /// Encodes bytes as lowercase hexadecimal.

@@ -13,7 +13,7 @@ use pd_domain::id::IncidentNumber;
 use pd_domain::notification::reply::{ReplyGrant, TOKEN_CHARS_MIN};
 use subtle::ConstantTimeEq as _;
 
-use super::{Keyring, Keys, mac};
+use super::{Keyring, Keys};
 
 const SECOND: Duration = Duration::from_secs(1);
 const MAC_BYTES: usize = 16;
@@ -108,7 +108,7 @@ impl Keyring {
 
 fn signature(keys: &Keys, message: &[u8]) -> [u8; MAC_BYTES] {
     let mut signature = [0; MAC_BYTES];
-    signature.copy_from_slice(&mac(&keys.reply_tokens, message)[..MAC_BYTES]);
+    signature.copy_from_slice(&keys.reply_tokens.sign(message)[..MAC_BYTES]);
     signature
 }
 

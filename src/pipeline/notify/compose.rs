@@ -1,6 +1,6 @@
 //! Checks which notifications are still needed and composes their messages, using the latest incident state.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use pd_base::mutants::{self, Mutant};
@@ -210,9 +210,14 @@ pub(super) fn message(
     // The message takes its ID from the first notification in the claim, regardless of the order in which the
     // notifications appear in the text.
     let first = claim.items.iter().find(|item| needed.iter().any(|needed| needed.id == item.id))?;
-    let token = |incidents| {
-        let grant = ReplyGrant::new(state, claim.contact.id, incidents, at);
-        claim.user(state).map(|_| context.keyring.sign_reply_token(&grant))
+    // Most messages are about one incident, which then has the same token as the message. Sign it only once.
+    let mut tokens = BTreeMap::new();
+    let mut token = |incidents: Vec<IncidentNumber>| {
+        claim.user(state)?;
+        let token = tokens.entry(incidents).or_insert_with_key(|incidents| {
+            context.keyring.sign_reply_token(&ReplyGrant::new(state, claim.contact.id, incidents.clone(), at))
+        });
+        Some(token.clone())
     };
     // Each part shows its incident's current status, so one informational part per incident is enough. Status
     // updates are not deduplicated, because each one has its own text.

@@ -5,6 +5,7 @@
 //! in which case the claim is settled when its deadline passes.
 
 mod failures;
+mod hosts;
 mod offers;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,6 +29,7 @@ use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use self::failures::ErrorLog;
+use self::hosts::Hosts;
 use super::attempt::{self, AttemptResult, ClaimResult};
 use super::claim::Claim;
 use super::compose::{self, Links};
@@ -36,8 +38,8 @@ use super::events::EventLoader;
 use super::metrics::Metrics;
 use super::recipient::unsubscribed;
 use super::send_capacity::{SendCapacity, SendPermit};
-use super::transport::{Addressee, Transport};
-use crate::keyring::{self, Keyring};
+use super::transport::Transport;
+use crate::keyring::Keyring;
 use crate::overload::RetryBudget;
 
 /// Maximum jitter added to retries that are postponed by their channel's retry budget.
@@ -176,6 +178,7 @@ pub struct Task {
     attempts: JoinSet<Step>,
     channels: BTreeMap<Channel, SendQueues>,
     error_log: ErrorLog,
+    hosts: Hosts,
     destinations: Destinations,
     /// Per-channel budgets that limit retries to a small share of the messages sent.
     budgets: BTreeMap<Channel, RetryBudget>,
@@ -249,6 +252,7 @@ pub fn dispatcher(deps: Deps) -> (Dispatcher, Task) {
         attempts: JoinSet::new(),
         channels: Channel::ALL.iter().map(|channel| (*channel, SendQueues::new(*channel))).collect(),
         error_log: ErrorLog::default(),
+        hosts: Hosts::new(),
         destinations: Destinations::default(),
         budgets: BTreeMap::new(),
         events: Arc::default(),
@@ -335,7 +339,7 @@ impl Task {
             let outcome = AttemptOutcome::Permanent { reason: Arc::from(reason) };
             return Some(ClaimResult::without_sending(claim, permit, outcome));
         }
-        let destination = match host_of(&claim, &state, &deps.keyring) {
+        let destination = match self.hosts.of(&claim, &state, &deps.keyring) {
             Ok(host) => {
                 if channel.spec().limits.reserved > 0 {
                     permit.assign(&host);
@@ -406,17 +410,6 @@ impl Task {
             }
         }
     }
-}
-
-/// Returns the host that a claim is sent to. The result is empty if the channel has a single provider or the
-/// recipient was deleted. The attempt handles a deleted recipient later.
-fn host_of(claim: &Claim, state: &IncidentsState, keyring: &Keyring) -> Result<String, keyring::Error> {
-    let channel = claim.contact.channel;
-    if let Some(destination) = compose::fixed_destination(channel, claim.recipient) {
-        return Ok(destination.to_owned());
-    }
-    let addressee = Addressee::for_claim(state, claim, keyring)?;
-    Ok(addressee.map(|to| compose::destination(channel, &to.address)).unwrap_or_default())
 }
 
 fn no_provider(channel: Channel) -> AttemptOutcome {

@@ -2,6 +2,7 @@
 //! are redacted regardless of the recipient's role, because a message passes through providers and shared chat
 //! rooms, where the keys would be exposed.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use pd_domain::incident::Incident;
@@ -33,7 +34,9 @@ impl Message {
                         event.entry = entry;
                     }
                     for event in &mut about.events {
-                        event.body = without_keys(state, &event.body).into();
+                        if let Cow::Owned(redacted) = without_keys(state, &event.body) {
+                            event.body = redacted.into();
+                        }
                     }
                 }
             }

@@ -184,3 +184,27 @@ async fn hanging_webhook_receivers_do_not_delay_healthy_receiver() {
     let limits = Channel::Webhook.spec().limits;
     assert!(hooks.peak_in_flight.load(SeqCst) <= limits.sending + limits.reserved);
 }
+
+#[tokio::test(start_paused = true)]
+async fn edited_url_is_not_limited_by_its_previous_host() {
+    let respond = |message: &Message| {
+        after(if message.to.address.contains("hook.test") { 3_600_000 } else { 20 }, sent())
+    };
+    let mut harness = Harness::new(&[fake(Channel::Webhook, Box::new(respond))]);
+    // These attempts hang, and use up the contact method's limit on the old host.
+    let hanging = Channel::Webhook.spec().limits.per_contact as u64;
+    harness.page(hanging, &[Channel::Webhook]);
+    run_for(&mut harness, Duration::from_millis(200)).await;
+
+    let mut user = (*harness.incidents.borrow().users[&user_id()]).clone();
+    let method = user.contact_methods.iter_mut().find(|method| method.channel == Channel::Webhook).unwrap();
+    method.address = harness.keyring.seal(&user.key, "http://healthy.test/x", &SystemIds).unwrap();
+    harness.incidents.send_modify(|state| {
+        state.users.insert(Arc::new(user));
+    });
+    harness.page(hanging + 1, &[Channel::Webhook]);
+    // Only the last of these pages is new.
+    harness.inputs.drain(..harness.inputs.len() - 1);
+    run_for(&mut harness, Duration::from_millis(200)).await;
+    assert_eq!(harness.counts(Channel::Webhook).sent, 1);
+}
