@@ -37,14 +37,10 @@ impl FromStr for RoutingKey {
     type Err = InvalidRoutingKey;
 
     fn from_str(text: &str) -> Result<Self, InvalidRoutingKey> {
-        if text.chars().count() != 32 {
-            return Err(InvalidRoutingKey::Length);
-        }
-        let bytes: [u8; 32] = text.as_bytes().try_into().map_err(|_| InvalidRoutingKey::Alphabet)?;
-        if bytes.iter().all(u8::is_ascii_alphanumeric) {
-            Ok(Self(bytes))
-        } else {
-            Err(InvalidRoutingKey::Alphabet)
+        match <[u8; 32]>::try_from(text.as_bytes()) {
+            Ok(bytes) if bytes.iter().all(u8::is_ascii_alphanumeric) => Ok(Self(bytes)),
+            _ if text.chars().count() == 32 => Err(InvalidRoutingKey::Alphabet),
+            _ => Err(InvalidRoutingKey::Length),
         }
     }
 }

@@ -88,7 +88,7 @@ pub fn records(batch: &[u8]) -> impl Iterator<Item = Result<Record<'_>, String>>
 }
 
 fn split(rest: &[u8]) -> Option<(Record<'_>, &[u8])> {
-    let end = rest.iter().position(|byte| *byte == b'\n')?;
+    let end = memchr::memchr(b'\n', rest)?;
     let head: Head = serde_json::from_slice(&rest[..end]).ok()?;
     let (body, after) = rest[end + 1..].split_at_checked(head.len)?;
     let after = after.strip_prefix(b"\n")?;

@@ -2,9 +2,10 @@
 //! normalized first.
 
 use std::fmt::Write as _;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
+use memchr::memmem::Finder;
 use pd_base::time::Timestamp;
 use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::event::{DedupKey, EventAction, EventExcerpt, Severity, ellipsis};
@@ -73,9 +74,9 @@ pub fn read(
 /// The result is only a guess and may not be the event's real key. It can be used to throttle an event early.
 /// However, an event counts only against the rate limit of the key that full parsing finds.
 pub fn guess_routing_key(body: &[u8]) -> Option<RoutingKey> {
-    const NAME: &[u8] = b"\"routing_key\"";
+    static NAME: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(b"\"routing_key\""));
     const KEY_LEN: usize = 32;
-    let at = memchr::memmem::find(body, NAME)? + NAME.len();
+    let at = NAME.find(body)? + NAME.needle().len();
     let mut rest = body[at..].trim_ascii_start();
     rest = rest.strip_prefix(b":")?.trim_ascii_start().strip_prefix(b"\"")?;
     std::str::from_utf8(rest.get(..KEY_LEN)?).ok()?.parse().ok()

@@ -5,7 +5,8 @@
 pub(super) fn has_lone_surrogate(text: &str) -> bool {
     let bytes = text.as_bytes();
     let mut after = 0;
-    memchr::memmem::find_iter(bytes, b"\\u").any(|at| {
+    let mut escapes = memchr::memchr_iter(b'\\', bytes).filter(|at| bytes.get(at + 1) == Some(&b'u'));
+    escapes.any(|at| {
         // Skip this match if it is a low surrogate that was already consumed as part of a pair, or if its backslash
         // is itself escaped.
         let Some(before) = bytes.get(after..at) else { return false };
