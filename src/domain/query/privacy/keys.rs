@@ -22,10 +22,8 @@ const SHORT_KEY_LEN: usize = 25;
 const TRUNCATED_KEY_LEN_MIN: usize = 12;
 /// The maximum length of a match. It applies both to an email address's local part and to a key with its hyphens.
 const MATCH_LEN_MAX: usize = 64;
-/// How many candidate keys per response are looked up directly before a prefilter is built. Building the prefilter
-/// requires reading every key in the account, and most responses and stream chunks have too few candidates to
-/// justify that cost.
-const DIRECT_LOOKUPS_MAX: usize = 100;
+/// Adding this many keys to a [`KeyFilter`] costs about as much as looking up one candidate without it.
+const FILTERED_KEYS_PER_LOOKUP: usize = 10;
 
 /// The byte ranges of the secrets found in a text, in order. Each range is paired with the object that owns the
 /// secret.
@@ -104,6 +102,8 @@ fn find_keys(state: &State, text: &[u8]) -> Matches {
     let mut at = 0;
     let mut looked_up = 0;
     let mut filter = None;
+    // Building the filter reads every key in the account, so it pays off only after this many lookups.
+    let lookups_max = (state.routing_keys.len() + state.heartbeat_keys.len()) / FILTERED_KEYS_PER_LOOKUP;
     while let Some(window) = text.get(at..at + SHORT_KEY_LEN) {
         // Search backward for a byte that cannot be part of a key, and continue after it. Most words are too short
         // to be keys, so this usually skips several words in one step.
@@ -112,8 +112,8 @@ fn find_keys(state: &State, text: &[u8]) -> Matches {
             continue;
         }
         looked_up += 1;
-        let may_be_key = looked_up <= DIRECT_LOOKUPS_MAX
-            || filter.get_or_insert_with(|| KeyFilter::of(state)).may_contain(window);
+        let may_be_key = looked_up <= lookups_max
+            || filter.get_or_insert_with(|| KeyFilter::of(state)).may_contain(&text[at..]);
         match may_be_key.then(|| leading_key(state, &text[at..])).flatten() {
             Some((length, owner)) => {
                 found.push((at..at + length, owner));
@@ -194,7 +194,8 @@ fn find_addresses(state: &State, text: &[u8]) -> Matches {
     }
     // An address cannot overlap the previous `@` or the previous match, so earlier text need not be searched again.
     let mut searched = 0;
-    for at in 0..text.len() {
+    let candidates = text.iter().enumerate().filter(|(_, byte)| matches!(byte, b'@' | b'%'));
+    for (at, _) in candidates {
         let domain_at = match text[at..] {
             _ if at < searched => continue,
             [b'@', ..] => at + 1,
@@ -266,7 +267,7 @@ impl KeyFilter {
     }
 
     fn bit_position(text: &[u8]) -> (usize, u64) {
-        let first = text.iter().filter(|byte| **byte != b'-').take(8);
+        let first = text.iter().take(MATCH_LEN_MAX).filter(|byte| **byte != b'-').take(8);
         let folded =
             first.fold(0u32, |sum, byte| sum.wrapping_mul(131) ^ u32::from(byte.to_ascii_lowercase()));
         let bit = folded.wrapping_mul(0x9E37_79B9) as usize >> 16;
@@ -308,7 +309,7 @@ mod tests {
         ] {
             assert_eq!(without(&text).as_deref(), Some(shown));
         }
-        let late = "f".repeat(4 * DIRECT_LOOKUPS_MAX);
+        let late = "f".repeat(400);
         assert_eq!(without(&format!("{late} {key}")), Some(format!("{late} (hidden PINT001)")));
         for text in [String::new(), "short".to_owned(), "f".repeat(500), key.as_str()[1..].to_owned() + "-0"]
         {
@@ -331,6 +332,7 @@ mod tests {
         let table = [
             ("GenieKey eb243592-faa2-4ba2-a551-a1afdf565c88.", "GenieKey (hidden PINT001)."),
             ("key--eb24-3592faa24ba2a551a1afdf565c88-x", "key--(hidden PINT001)-x"),
+            ("e--------------------b243592faa24ba2a551a1afdf565c88", "(hidden PINT001)"),
             ("/v1/webhook/Xq3LmN8pRs2TuV5wYz7AbC9dE/", "/v1/webhook/(hidden PINT002)/"),
             ("Xq3LmN8pRs2TuV5wYz7AbC9dE@in.example.org", "(hidden PINT002)"),
             ("To: Shop <Shop-3FA9C1@PD.example.org>", "To: Shop <(hidden PINT001)>"),
@@ -339,8 +341,14 @@ mod tests {
             ("b@example.org,b@example.org;@", "(hidden PINT003),(hidden PINT003);@"),
             ("b@example.org eb243592-faa2-4ba2-a551-a1afdf565c88", "(hidden PINT003) (hidden PINT001)"),
         ];
-        // The long word uses up all direct lookups, so the keys after it go through the prefilter.
-        for before in [String::new(), "f".repeat(4 * DIRECT_LOOKUPS_MAX) + " "] {
+        // An account with many keys looks up the first candidates directly. The long word uses up those lookups, so the
+        // keys after it go through the filter.
+        for number in 0..100 * FILTERED_KEYS_PER_LOOKUP {
+            state
+                .heartbeat_keys
+                .insert(format!("9{number:031}").parse().unwrap(), "PBEAT01".parse().unwrap());
+        }
+        for before in [String::new(), "f".repeat(400) + " "] {
             for (text, shown) in table {
                 let found = hide_keys(&state, format!("{before}{text}").as_bytes()).unwrap_or_default();
                 assert_eq!(String::from_utf8(found).unwrap(), format!("{before}{shown}"));
