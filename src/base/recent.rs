@@ -22,19 +22,26 @@ impl<K: PartialEq, V> Recent<K, V> {
         self.values.iter().rfind(|(known, ..)| known == key).map(|(_, value, _)| value)
     }
 
+    /// Removes a value and returns it.
+    pub fn take(&mut self, key: &K) -> Option<V> {
+        let index = self.values.iter().rposition(|(known, ..)| known == key)?;
+        self.remove(index)
+    }
+
     /// Adds or replaces a value, and evicts the oldest values until the cache is within its limits.
     pub fn insert(&mut self, key: K, value: V, bytes: usize) {
-        let known = self.values.iter().rposition(|(known, ..)| *known == key);
-        self.remove(known);
+        self.take(&key);
         self.values.push_back((key, value, bytes));
         self.bytes += bytes;
         while self.bytes > self.bytes_max || self.values.len() > VALUES_MAX {
-            self.remove(Some(0));
+            self.remove(0);
         }
     }
 
-    fn remove(&mut self, index: Option<usize>) {
-        self.bytes -= index.and_then(|index| self.values.remove(index)).map_or(0, |(.., bytes)| bytes);
+    fn remove(&mut self, index: usize) -> Option<V> {
+        let (_, value, bytes) = self.values.remove(index)?;
+        self.bytes -= bytes;
+        Some(value)
     }
 }
 

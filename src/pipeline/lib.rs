@@ -16,6 +16,7 @@
 pub mod buffer;
 pub mod compiled;
 pub mod drill;
+pub mod fact_cache;
 pub mod incidents;
 pub mod ingest;
 pub mod intake_journal;

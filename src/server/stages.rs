@@ -7,6 +7,7 @@ use std::time::Duration;
 use pd_channels::Transports;
 use pd_pipeline::buffer::Buffer;
 use pd_pipeline::compiled::{CompiledStage, load_keys};
+use pd_pipeline::fact_cache::FactCache;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::intake_journal::RawEvents;
 use pd_pipeline::notify::compose::Links;
@@ -110,7 +111,8 @@ pub(super) async fn build(deps: &StageDeps<'_>) -> Result<Stages, Error> {
         env,
     );
 
-    let stage = Incidents::new(notify_wakeup.clone());
+    let fact_cache = FactCache::default();
+    let stage = Incidents::new(notify_wakeup.clone()).with_fact_cache(fact_cache.clone());
     let wakeup = incidents_wakeup.clone();
     let marker = open_marker("deciding-incidents")?;
     let (epoch, epoch_known) = watch::channel(None);
@@ -153,8 +155,9 @@ pub(super) async fn build(deps: &StageDeps<'_>) -> Result<Stages, Error> {
         events: EventLoader::new(events),
         channels: transports.with_updates(),
     };
-    let mut stage =
-        Notify::new(dispatcher.clone(), incidents_wakeup.clone(), 0).with_pending_epoch(epoch_known);
+    let mut stage = Notify::new(dispatcher.clone(), incidents_wakeup.clone(), 0)
+        .with_pending_epoch(epoch_known)
+        .with_fact_cache(fact_cache);
     let marker = open_marker("deciding-notify")?;
     stage = match handoff_window {
         Some(handoff_window) => stage.with_peers(handoff_window),

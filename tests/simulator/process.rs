@@ -15,6 +15,7 @@ use pd_domain::decide::input::Input;
 use pd_domain::state::State;
 use pd_domain::system::budget::Budget;
 use pd_domain::user::Channel;
+use pd_pipeline::fact_cache::FactCache;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::ingest::{self, Admission, CommandIntake, EventIntake, Limits, Writer};
 use pd_pipeline::notify::compose::Links;
@@ -217,8 +218,9 @@ async fn run_process(simulation: Arc<SimulationRun>, machine: usize, process: Pr
         budget: Budget { bundle_max: simulation.plan.bundle_max, ..Budget::FULL },
         ..Settings::default()
     };
+    let fact_cache = FactCache::default();
     let (incidents_loop, incidents) = stage_loop(
-        Incidents::new(notify_wakeup.clone()),
+        Incidents::new(notify_wakeup.clone()).with_fact_cache(fact_cache.clone()),
         env.clone(),
         Settings { sharing: sharing.clone(), batch_max, ..limits.clone() },
         incidents_wakeup.clone(),
@@ -243,7 +245,9 @@ async fn run_process(simulation: Arc<SimulationRun>, machine: usize, process: Pr
         transports,
     });
     let (mut notify_loop, notify) = stage_loop(
-        Notify::new(dispatcher.clone(), incidents_wakeup.clone(), epoch).with_peers(DEFER_FOR),
+        Notify::new(dispatcher.clone(), incidents_wakeup.clone(), epoch)
+            .with_peers(DEFER_FOR)
+            .with_fact_cache(fact_cache),
         env.clone(),
         Settings { append_interval: Duration::from_millis(1), sharing, ..limits },
         notify_wakeup,

@@ -37,8 +37,17 @@ const BOUNDARIES: &[(&str, &str, &[&str])] = &[
     ),
     // The stages communicate only through journal entries, and the stage loop depends on neither stage.
     ("src/pipeline/stage/", "crate::", &["stage"]),
-    ("src/pipeline/incidents/", "crate::", &["incidents", "intake_journal", "keyring", "stage"]),
-    ("src/pipeline/notify/", "crate::", &["notify", "intake_journal", "keyring", "overload", "stage"]),
+    (
+        "src/pipeline/incidents/",
+        "crate::",
+        &["incidents", "fact_cache", "intake_journal", "keyring", "stage"],
+    ),
+    (
+        "src/pipeline/notify/",
+        "crate::",
+        &["notify", "fact_cache", "intake_journal", "keyring", "overload", "stage"],
+    ),
+    ("src/pipeline/fact_cache.rs", "crate::", &["stage"]),
     // An intake must accept events regardless of what the stages are doing.
     (
         "src/pipeline/ingest/",

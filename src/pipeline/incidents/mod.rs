@@ -21,6 +21,7 @@ use pd_domain::system::clock_step::ClockStep;
 use pd_store::journal::{Entry, IntakeJournal, JournalName, Seq};
 use uuid::Uuid;
 
+use crate::fact_cache::FactCache;
 use crate::stage::{Error, InputPosition, Lanes, Priority, SourceInput, Stage, WakeReason, Wakeup};
 
 pub use self::keys::load_keys;
@@ -30,12 +31,19 @@ pub(crate) use self::read::events as read_events;
 pub struct Incidents {
     /// Wakes the notify stage.
     notify_wakeup: Wakeup,
+    fact_cache: FactCache,
 }
 
 impl Incidents {
     /// Creates the stage. `notify` wakes the notify stage whenever this stage appends new facts.
     pub fn new(notify: Wakeup) -> Self {
-        Self { notify_wakeup: notify }
+        Self { notify_wakeup: notify, fact_cache: FactCache::default() }
+    }
+
+    /// Shares a cache with this process's notify stage.
+    #[must_use]
+    pub fn with_fact_cache(self, fact_cache: FactCache) -> Self {
+        Self { fact_cache, ..self }
     }
 }
 
@@ -104,7 +112,13 @@ impl Stage for Incidents {
     }
 
     fn read(&self, log: &JournalName, seq: Seq, entry: &Entry) -> Result<Vec<SourceInput<Input>>, Error> {
-        read::read_inputs(log, seq, entry)
+        if *log != JournalName::notify() {
+            return read::intake_inputs(log, seq, entry);
+        }
+        let facts = self.fact_cache.read_notify_entry(seq, entry)?;
+        let to_input =
+            |fact: Option<_>| SourceInput { accepted_at: entry.at, input: fact.map(Input::Notify) };
+        Ok(facts.into_iter().map(to_input).collect())
     }
 
     fn quarantine(&self, position: &InputPosition, input: &Input, reason: Arc<str>) -> Option<Input> {
@@ -151,6 +165,10 @@ impl Stage for Incidents {
 
     fn extra_inputs(&mut self, _: &State, _: &Lanes) -> Vec<Input> {
         Vec::new()
+    }
+
+    fn before_append(&mut self, entry: &Entry, facts: &[Fact], _: &State) {
+        self.fact_cache.insert_incidents_entry(entry, facts);
     }
 
     fn on_appended(&mut self, facts: &[Fact], _: &Arc<State>) {

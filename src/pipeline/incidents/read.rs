@@ -1,4 +1,4 @@
-//! Converts journal entries into inputs for the incidents stage.
+//! Converts the entries of intake journals into inputs for the incidents stage.
 
 use bytes::Bytes;
 use pd_base::encoding::{self, truncate_middle};
@@ -6,23 +6,19 @@ use pd_domain::command::Command;
 use pd_domain::decide::input::{FailedTrigger, Input, Poison};
 use pd_domain::event::change_event::IncomingChange;
 use pd_domain::event::{DedupKey, Event, EventAddress, RawBody, ellipsis};
-use pd_domain::notify;
 use pd_domain::service::heartbeat::{DETAIL_CHARS_MAX, Ping};
 use pd_sources::events_v2;
 use pd_store::journal::{Entry, IntakeJournal, JournalName, Seq};
 use uuid::Uuid;
 
 use crate::intake_journal::{self, IntakeRegistration, Record};
-use crate::stage::{Error, SourceInput, filter_facts};
+use crate::stage::{Error, SourceInput};
 
-pub(super) fn read_inputs(
+pub(super) fn intake_inputs(
     log: &JournalName,
     seq: Seq,
     entry: &Entry,
 ) -> Result<Vec<SourceInput<Input>>, Error> {
-    if *log == JournalName::notify() {
-        return outcomes(log, seq, entry);
-    }
     if entry.format != intake_journal::FORMAT {
         let reason = format!(
             "the entry has format version {}, but this release supports version {}",
@@ -36,13 +32,6 @@ pub(super) fn read_inputs(
         Some((intake, IntakeJournal::Commands)) => Ok(commands(intake, seq, entry)),
         None => registrations(log, seq, entry),
     }
-}
-
-/// Reads the facts that concern incidents from a notify stage entry. Facts about providers are skipped.
-fn outcomes(log: &JournalName, seq: Seq, entry: &Entry) -> Result<Vec<SourceInput<Input>>, Error> {
-    let facts = filter_facts::<notify::Fact, _>(log, seq, entry, notify::FactName::concerns_incidents)?;
-    let to_input = |fact: Option<_>| SourceInput { accepted_at: entry.at, input: fact.map(Input::Notify) };
-    Ok(facts.into_iter().map(to_input).collect())
 }
 
 fn registrations(log: &JournalName, seq: Seq, entry: &Entry) -> Result<Vec<SourceInput<Input>>, Error> {

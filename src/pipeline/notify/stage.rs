@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
-use pd_domain::fact::{self, Fact as IncidentsFact};
+use pd_domain::fact::Fact as IncidentsFact;
 use pd_domain::format;
 use pd_domain::notification::id::NotificationId;
 use pd_domain::notification::limits::NOTIFICATIONS_PER_STEP;
@@ -23,9 +23,8 @@ use uuid::Uuid;
 
 use super::deferred::Deferred;
 use super::dispatcher::Dispatcher;
-use crate::stage::{
-    Error, Handle, InputPosition, Lane, Lanes, Loop, SourceInput, Stage, WakeReason, Wakeup, filter_facts,
-};
+use crate::fact_cache::FactCache;
+use crate::stage::{Error, Handle, InputPosition, Lane, Lanes, Loop, SourceInput, Stage, WakeReason, Wakeup};
 
 pub struct Notify {
     dispatcher: Dispatcher,
@@ -36,6 +35,7 @@ pub struct Notify {
     /// The notifications that other processes should try first, or `None` if there are no other processes.
     deferred: Option<Deferred>,
     sends_early: bool,
+    fact_cache: FactCache,
 }
 
 impl Notify {
@@ -51,7 +51,14 @@ impl Notify {
             epoch: watch::channel(Some(epoch)).1,
             deferred: None,
             sends_early: false,
+            fact_cache: FactCache::default(),
         }
+    }
+
+    /// Shares a cache with this process's incidents stage.
+    #[must_use]
+    pub fn with_fact_cache(self, fact_cache: FactCache) -> Self {
+        Self { fact_cache, ..self }
     }
 
     /// Reads the epoch from a watch channel. Use this if the epoch is not known yet; nothing is sent until it is.
@@ -189,8 +196,8 @@ impl Stage for Notify {
         true
     }
 
-    fn read(&self, log: &JournalName, seq: Seq, entry: &Entry) -> Result<Vec<SourceInput<Input>>, Error> {
-        let facts = filter_facts(log, seq, entry, fact::FactName::concerns_notify)?;
+    fn read(&self, _: &JournalName, seq: Seq, entry: &Entry) -> Result<Vec<SourceInput<Input>>, Error> {
+        let facts = self.fact_cache.read_incidents_entry(seq, entry)?;
         let to_input =
             |fact: Option<_>| SourceInput { accepted_at: entry.at, input: fact.map(Input::Incidents) };
         Ok(facts.into_iter().map(to_input).collect())
@@ -237,10 +244,11 @@ impl Stage for Notify {
         self.dispatcher.offers(state, channels, self.deferred_ids())
     }
 
-    fn before_append(&mut self, facts: &[Fact], state: &State) {
+    fn before_append(&mut self, entry: &Entry, facts: &[Fact], state: &State) {
         if self.sends_early {
             self.dispatcher.send_claims(facts, state, |channel| self.is_sent_early(channel));
         }
+        self.fact_cache.insert_notify_entry(entry, facts);
     }
 
     fn on_appended(&mut self, facts: &[Fact], state: &Arc<State>) {

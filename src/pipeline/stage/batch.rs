@@ -136,7 +136,7 @@ impl<S: Stage> Loop<S> {
         self.note_decided(bytes.len());
         self.confirm(&batch, pending_cursors);
         let entry = self.entry(now, bytes);
-        self.stage.before_append(&body.facts, &state);
+        self.stage.before_append(&entry, &body.facts, &state);
         if mutants::is(Mutant::SendBeforeClaim) {
             self.stage.on_appended(&body.facts, &Arc::new(state.clone()));
         }

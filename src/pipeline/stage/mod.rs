@@ -201,10 +201,10 @@ pub trait Stage: Send + 'static {
     /// Returns the inputs that this process adds to every batch, such as its free capacity for these lanes.
     fn extra_inputs(&mut self, state: &Self::State, lanes: &Lanes) -> Vec<Self::Input>;
 
-    /// Called before this process appends these facts. The append may fail, so the facts might never become
-    /// durable.
-    fn before_append(&mut self, facts: &[Self::Fact], state: &Self::State) {
-        let _ = (facts, state);
+    /// Called before this process appends the entry with these facts. The append may fail, so the facts might never
+    /// become durable.
+    fn before_append(&mut self, entry: &Entry, facts: &[Self::Fact], state: &Self::State) {
+        let _ = (entry, facts, state);
     }
 
     /// Called after this process has appended these facts, in the order given. `state` already includes them.
