@@ -6,10 +6,14 @@
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use pd_domain::fact::Fact;
+use pd_domain::notify;
 use pd_domain::state::State;
 use pd_store::journal::{JournalName, JournalStore};
+use tokio::sync::mpsc;
+use tokio_util::sync::CancellationToken;
 
 use crate::incidents::{self, Incidents};
+use crate::notify::dispatcher;
 use crate::notify::stage::Notify;
 use crate::pacer::Job;
 use crate::purge;
@@ -52,6 +56,16 @@ impl CompiledStage for Notify {
 #[inline(never)]
 pub fn load_keys(store: &dyn JournalStore) -> BoxFuture<'_, Option<State>> {
     Box::pin(incidents::load_keys(store))
+}
+
+/// Non-generic wrapper for [`dispatcher::Task::run`].
+#[inline(never)]
+pub fn run_dispatcher(
+    task: dispatcher::Task,
+    outcomes: mpsc::Sender<notify::input::Input>,
+    shutdown: CancellationToken,
+) -> BoxFuture<'static, ()> {
+    Box::pin(task.run(outcomes, shutdown))
 }
 
 /// Non-generic wrapper for [`purge::jobs`].

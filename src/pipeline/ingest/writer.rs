@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use pd_base::backoff::Backoff;
 use pd_base::clock::{SharedClock, within};
 use pd_base::mutants::{self, Mutant};
@@ -99,29 +100,23 @@ pub struct Writer {
 impl Writer {
     /// Creates a writer for this intake's events, along with its task. The task reports append latency to
     /// `admission`, and exits once all writers are dropped and all inputs are written.
-    pub fn events(
-        deps: Deps,
-        intake: FirstIntake,
-        admission: Admission,
-    ) -> (Self, impl Future<Output = ()> + Send) {
+    pub fn events(deps: Deps, intake: FirstIntake, admission: Admission) -> (Self, BoxFuture<'static, ()>) {
         Self::new(deps, intake, JournalKind::Events, admission)
     }
 
     /// Like [`Self::events`], but for commands.
-    pub fn commands(
-        deps: Deps,
-        intake: FirstIntake,
-        admission: Admission,
-    ) -> (Self, impl Future<Output = ()> + Send) {
+    pub fn commands(deps: Deps, intake: FirstIntake, admission: Admission) -> (Self, BoxFuture<'static, ()>) {
         Self::new(deps, intake, JournalKind::Commands, admission)
     }
 
+    /// The task is boxed so that it is compiled in this crate, which is optimized for speed.
+    #[inline(never)]
     fn new(
         deps: Deps,
         intake: FirstIntake,
         kind: JournalKind,
         admission: Admission,
-    ) -> (Self, impl Future<Output = ()> + Send) {
+    ) -> (Self, BoxFuture<'static, ()>) {
         let (sender, inputs) = mpsc::channel(QUEUE);
         let clock = Arc::clone(&deps.clock);
         let budget = RetryBudget::default();
@@ -136,7 +131,7 @@ impl Writer {
             admission,
             budget,
         };
-        (Self { inputs: sender, clock }, task.run())
+        (Self { inputs: sender, clock }, Box::pin(task.run()))
     }
 
     /// Stores an input, and returns `Ok` only once it is durable.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use pd_pipeline::compiled::CompiledStage as _;
+use pd_pipeline::compiled::{CompiledStage as _, run_dispatcher};
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::ingest::{self, Deps, FirstIntake};
 use pd_pipeline::notify::stage::Notify;
@@ -84,7 +84,7 @@ impl Server {
         });
         let sending = match outage {
             Some(outage) => outage.send(sends, self.sending.clone()).boxed(),
-            None => sends.run(self.sources.notify.local.clone(), self.sending.clone()).boxed(),
+            None => run_dispatcher(sends, self.sources.notify.local.clone(), self.sending.clone()),
         };
         self.sends.spawn(self.loops.watch("sending", sending));
         tokio::spawn(self.env.shutdown.clone().run_until_cancelled_owned(updates::run(updates)));
