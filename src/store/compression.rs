@@ -13,6 +13,10 @@ const ZSTD: u8 = 1;
 /// that even this level removes most of the redundancy.
 const LEVEL: i32 = 1;
 
+/// A level that only removes repetitions. It skips entropy coding, whose tables cost more to build than a typical
+/// journal entry costs to compress.
+const FAST_LEVEL: i32 = -1;
+
 /// Bodies shorter than this are stored uncompressed.
 const PACKED_MIN: usize = 128;
 
@@ -23,17 +27,26 @@ thread_local! {
     static DECOMPRESSOR: RefCell<Decompressor<'static>> = RefCell::default();
 }
 
-fn compress(body: &[u8]) -> io::Result<Vec<u8>> {
+fn compress(body: &[u8], level: i32) -> io::Result<Vec<u8>> {
     COMPRESSOR.with_borrow_mut(|compressor| {
-        compressor.set_compression_level(LEVEL)?;
+        compressor.set_compression_level(level)?;
         compressor.compress(body)
     })
 }
 
 /// Compresses `body` if that makes it shorter.
 pub(crate) fn pack(body: &[u8]) -> Vec<u8> {
+    pack_at(body, LEVEL)
+}
+
+/// Like [`pack`], but trades space for CPU time. This suits data that is soon deleted and crosses no network.
+pub(crate) fn pack_quickly(body: &[u8]) -> Vec<u8> {
+    pack_at(body, FAST_LEVEL)
+}
+
+fn pack_at(body: &[u8], level: i32) -> Vec<u8> {
     if body.len() >= PACKED_MIN
-        && let Ok(packed) = compress(body)
+        && let Ok(packed) = compress(body, level)
         && packed.len() < body.len()
     {
         return [&[ZSTD], packed.as_slice()].concat();
@@ -72,9 +85,10 @@ mod tests {
     fn pack_round_trip() {
         for body in [vec![], vec![1], b"the same again; ".repeat(100), (0..=255).collect(), vec![7; 1 << 20]]
         {
-            let packed = pack(&body);
-            assert!(packed.len() <= body.len() + 1);
-            assert_eq!(unpack(&packed, 1 << 20).unwrap(), body);
+            for packed in [pack(&body), pack_quickly(&body)] {
+                assert!(packed.len() <= body.len() + 1);
+                assert_eq!(unpack(&packed, 1 << 20).unwrap(), body);
+            }
         }
         assert!(pack(&b"the same again; ".repeat(100)).len() < 100);
     }

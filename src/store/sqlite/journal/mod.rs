@@ -40,7 +40,7 @@ use self::error::{read_error, stopped};
 use self::op::{Op, Write};
 use self::tables::{JournalState, JournalStates};
 use self::writer::Writer;
-use crate::compression::pack;
+use crate::compression::pack_quickly;
 use crate::journal::{
     AppendResult, Entry, Error, Extent, FailureKind, JournalName, JournalStore, ReadResult, Seq, Snapshot,
 };
@@ -287,7 +287,7 @@ impl JournalStore for SqliteStore {
     ) -> BoxFuture<'a, Result<AppendResult, Error>> {
         Box::pin(async move {
             // Compress here rather than on the writer thread, which is shared by all journals.
-            let packed = self.packs.load(Ordering::Relaxed).then(|| pack(&entry.body));
+            let packed = self.packs.load(Ordering::Relaxed).then(|| pack_quickly(&entry.body));
             let packed = packed.filter(|packed| packed.len() < entry.body.len());
             // Do not cache an old entry whose append is being retried. The entries after it may already have been
             // evicted, so a read from the cache would stop short at this entry.
