@@ -8,6 +8,10 @@ use rusqlite_migration::{M, MigrationDefinitionError, Migrations};
 use super::OpenError;
 use crate::sqlite::shrink;
 
+/// Size of each connection's page cache. It is small because the operating system caches the file as well, and a large
+/// one would make the server's memory grow with the archive for weeks.
+const CACHE_KIB: i32 = 1024;
+
 /// Schema migrations. Never change a migration that has been released; add a new one instead.
 ///
 /// The `incident` table is narrow so that it loads quickly at startup. The documents are in a separate table.
@@ -57,7 +61,7 @@ pub(super) fn open_writer(path: &Path) -> Result<Connection, OpenError> {
     connection.pragma_update(None, "checkpoint_fullfsync", true)?;
     // After a burst has grown the WAL, the next checkpoint truncates it to this size.
     connection.pragma_update(None, "journal_size_limit", 64 << 20)?;
-    connection.pragma_update(None, "cache_size", -8 * 1024)?;
+    connection.pragma_update(None, "cache_size", -CACHE_KIB)?;
     connection.set_prepared_statement_cache_capacity(32);
     Migrations::from_slice(MIGRATIONS).to_latest(&mut connection).map_err(|error| match error {
         rusqlite_migration::Error::MigrationDefinition(MigrationDefinitionError::DatabaseTooFarAhead) => {
@@ -77,7 +81,7 @@ pub(super) fn open_reader(path: &Path) -> Result<Connection, rusqlite::Error> {
     // The file is opened read-write because readers must be able to update the WAL index that they share with the
     // writer. This pragma prevents all other writes.
     connection.pragma_update(None, "query_only", true)?;
-    connection.pragma_update(None, "cache_size", -4 * 1024)?;
+    connection.pragma_update(None, "cache_size", -CACHE_KIB)?;
     connection.set_prepared_statement_cache_capacity(16);
     Ok(connection)
 }
