@@ -104,11 +104,16 @@ fn find_keys(state: &State, text: &[u8]) -> Matches {
     let mut filter = None;
     // Building the filter reads every key in the account, so it pays off only after this many lookups.
     let lookups_max = (state.routing_keys.len() + state.heartbeat_keys.len()) / FILTERED_KEYS_PER_LOOKUP;
-    while let Some(window) = text.get(at..at + SHORT_KEY_LEN) {
+    // The bytes from `at` up to this position can all be part of a key.
+    let mut checked_until = 0;
+    while at + SHORT_KEY_LEN <= text.len() {
+        let unchecked_from = checked_until.max(at);
+        checked_until = at + SHORT_KEY_LEN;
         // Search backward for a byte that cannot be part of a key, and continue after it. Most words are too short
         // to be keys, so this usually skips several words in one step.
-        if let Some(gap) = window.iter().rposition(|byte| !byte.is_ascii_alphanumeric() && *byte != b'-') {
-            at += gap + 1;
+        let unchecked = &text[unchecked_from..checked_until];
+        if let Some(gap) = unchecked.iter().rposition(|byte| !byte.is_ascii_alphanumeric() && *byte != b'-') {
+            at = unchecked_from + gap + 1;
             continue;
         }
         looked_up += 1;
@@ -248,30 +253,32 @@ fn address_owner(state: &State, name: &[u8], rest: &[u8]) -> Option<(usize, Owne
 struct KeyFilter(Vec<u64>);
 
 impl KeyFilter {
-    /// The size of the bitmap, in bits. With 10,000 keys, about one candidate in seven is a false positive that
-    /// must be looked up.
-    const BITS: usize = 1 << 16;
+    /// The maximum size of the bitmap, in 64-bit words. With 10,000 keys, about one candidate in seven is a false
+    /// positive that must be looked up.
+    const WORDS_MAX: usize = 1024;
 
     fn of(state: &State) -> Self {
-        let mut filter = Self(vec![0; Self::BITS / 64]);
+        // Every notification builds a filter, so a small account gets a small one.
+        let key_count = state.routing_keys.len() + state.heartbeat_keys.len();
+        let mut filter = Self(vec![0; key_count.clamp(1, Self::WORDS_MAX)]);
         for key in state.routing_keys.keys().chain(state.heartbeat_keys.keys()) {
-            let (word, bit) = Self::bit_position(key.as_str().as_bytes());
+            let (word, bit) = filter.bit_position(key.as_str().as_bytes());
             filter.0[word] |= bit;
         }
         filter
     }
 
     fn may_contain(&self, text: &[u8]) -> bool {
-        let (word, bit) = Self::bit_position(text);
+        let (word, bit) = self.bit_position(text);
         self.0[word] & bit != 0
     }
 
-    fn bit_position(text: &[u8]) -> (usize, u64) {
+    fn bit_position(&self, text: &[u8]) -> (usize, u64) {
         let first = text.iter().take(MATCH_LEN_MAX).filter(|byte| **byte != b'-').take(8);
         let folded =
             first.fold(0u32, |sum, byte| sum.wrapping_mul(131) ^ u32::from(byte.to_ascii_lowercase()));
         let bit = folded.wrapping_mul(0x9E37_79B9) as usize >> 16;
-        (bit / 64, 1 << (bit % 64))
+        (bit / 64 % self.0.len(), 1 << (bit % 64))
     }
 }
 
