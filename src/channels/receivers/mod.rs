@@ -8,12 +8,15 @@ mod route;
 #[cfg(test)]
 mod tests;
 
+use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::address::parsed_url;
 use pd_base::clock::{SharedClock, within};
 use pd_base::config::{Cidr, Section, timeout};
+use pd_base::mutex::Mutex;
+use pd_base::recent::Recent;
 use pd_domain::user::channel::Channel;
 use pd_pipeline::notify::transport::Outcome;
 use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
@@ -40,6 +43,7 @@ const IDLE_CONNECTIONS_MAX: usize = 96;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum delay that a receiver may request with `Retry-After`.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(3600);
+const URL_CACHE_BYTES: usize = 64 << 10;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Settings {
@@ -64,15 +68,23 @@ impl Settings {
 }
 
 /// Sends one channel's requests to user-supplied URLs.
-#[derive(Debug)]
 pub(super) struct Receivers {
     channel: Channel,
     direct: Client,
     /// The client that uses the proxy, or `None` if no proxy is configured.
     proxied: Option<Client>,
     router: Router,
+    /// Recently parsed addresses, because a storm sends many messages to the same ones.
+    urls: Mutex<Recent<String, Url>>,
     timeout: Duration,
     clock: SharedClock,
+}
+
+/// Omits the URLs, which may contain passwords or tokens.
+impl fmt::Debug for Receivers {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Receivers").field("channel", &self.channel).finish_non_exhaustive()
+    }
 }
 
 impl Receivers {
@@ -111,7 +123,8 @@ impl Receivers {
         // to have a private address.
         let proxied = proxy.is_set().then(|| builder(proxy).build()).transpose()?;
         let router = Router::new(policy, proxy.clone(), lookup, Arc::clone(&clock));
-        Ok(Self { channel, direct, proxied, router, timeout, clock })
+        let urls = Mutex::new(Recent::new(URL_CACHE_BYTES));
+        Ok(Self { channel, direct, proxied, router, urls, timeout, clock })
     }
 
     /// Returns the maximum duration of an attempt.
@@ -167,8 +180,7 @@ impl Receivers {
 
     /// Returns the parsed URL and the client to use for it, or the outcome to report if the URL cannot be reached.
     async fn target(&self, address: &str) -> Result<(Url, &Client), Outcome> {
-        // Normalize the URL, because older releases stored addresses without normalizing them.
-        let url = parsed_url(address).map_err(|error| permanent(&format!("invalid URL: {}", error.why)))?;
+        let url = self.url(address)?;
         let route = self.router.route(&url).await.inspect_err(|_| self.router.forget(&url));
         match (route, &self.proxied) {
             (Ok(Route::Proxy), Some(proxied)) => Ok((url, proxied)),
@@ -178,6 +190,18 @@ impl Receivers {
                 Err(retry(None, &format!("not sent: {unresolved}")))
             }
         }
+    }
+
+    fn url(&self, address: &str) -> Result<Url, Outcome> {
+        let address = address.to_owned();
+        if let Some(url) = self.urls.lock().get(&address) {
+            return Ok(url.clone());
+        }
+        // Normalize the URL, because older releases stored addresses without normalizing them.
+        let url = parsed_url(&address).map_err(|error| permanent(&format!("invalid URL: {}", error.why)))?;
+        let bytes = address.len() + url.as_str().len();
+        self.urls.lock().insert(address, url.clone(), bytes);
+        Ok(url)
     }
 
     fn response_outcome(&self, response: &Response) -> Outcome {

@@ -374,13 +374,14 @@ fn reference(base: Option<&str>, kind: &str, path: &str, id: &str, name: &str) -
     webhook::Reference { summary: Some(cut(name, NAME_CHARS_MAX)), ..unnamed_reference(base, kind, path, id) }
 }
 
+/// A body has several references, so their strings are joined instead of formatted, which allocates only once.
 fn unnamed_reference(base: Option<&str>, kind: &str, path: &str, id: &str) -> webhook::Reference {
     webhook::Reference {
         html_url: None,
         id: id.to_owned(),
-        self_url: base.map(|base| format!("{base}/{path}/{id}")),
+        self_url: base.map(|base| [base, path, id].join("/")),
         summary: None,
-        kind: format!("{kind}_reference"),
+        kind: [kind, "_reference"].concat(),
     }
 }
 
