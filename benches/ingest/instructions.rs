@@ -85,8 +85,11 @@ fn start_under_callgrind(program: &str, folder: &Path) -> Rig {
 }
 
 fn control_callgrind(rig: &Rig, command: &str) {
-    let output = Command::new("callgrind_control").args([command, &rig.pid().to_string()]).output();
-    let output = output.expect("valgrind should be installed");
+    let mut control = Command::new("callgrind_control");
+    control.args([command, &rig.pid().to_string()]);
+    // The two programs find each other through pipes that are named after the user and the host in their environments.
+    control.env("USER", "ann").env_remove("LOGNAME").env_remove("HOST").env_remove("HOSTNAME");
+    let output = control.output().expect("valgrind should be installed");
     assert!(output.status.success(), "callgrind_control {command}: {output:?}");
 }
 
