@@ -3,7 +3,7 @@
 use std::io::Write as _;
 use std::time::Duration;
 
-use pd_domain::format::{FIRST, NEWEST};
+use pd_domain::format::NEWEST;
 use pd_kit::cluster::alone;
 use pd_kit::database_outage::{Timing, Variant, on_cassandra};
 use pd_kit::datacenter::installation::status;
@@ -50,17 +50,13 @@ fn three_servers_page_escalate_and_take_responses_while_the_cluster_is_frozen() 
 }
 
 #[test]
-#[ignore = "needs the binary of 0.3.0 in PD_PREVIOUS_PROGRAM"]
+#[ignore = "needs the binary of an earlier release in PD_PREVIOUS_PROGRAM"]
 fn rolling_upgrade_does_not_lose_or_duplicate_alerts() {
     let cluster = alone();
     let mut installation =
         Installation::start_with_binary(&cluster, &std::env::var("PD_PREVIOUS_PROGRAM").unwrap());
     let format = |installation: &Installation| status(&installation.servers[0]).unwrap().format;
-    assert_eq!(
-        format(&installation),
-        FIRST,
-        "0.3.0 should create Cassandra installations in the first format"
-    );
+    assert!(format(&installation) < NEWEST, "the earlier release should use an earlier storage format");
     let figures = run(&cluster, &mut installation, Failure::Upgrade, &PACE);
     assert_eq!(format(&installation), NEWEST);
     let _ = writeln!(std::io::stderr(), "{figures}");
