@@ -70,7 +70,11 @@ impl Claim {
         let is_recent = |first_claim| deadline.since(first_claim) < CLAIM_DEADLINE + SLOW_PROVIDER_TIMEOUT;
         let is_new_page =
             page.is_urgent() && message.attempts == 1 && message.first_tried.is_some_and(is_recent);
-        let priority = if is_new_page {
+        // A subscription's ping is retried, so only the first attempt of a test may skip a pause.
+        let is_test = page.purpose == Purpose::Ping && message.attempts == 1;
+        let priority = if is_test {
+            Priority::Test
+        } else if is_new_page {
             Priority::NewPage
         } else if page.is_urgent() {
             Priority::Urgent

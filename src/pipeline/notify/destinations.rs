@@ -53,6 +53,8 @@ pub(super) enum Reaction {
 /// An attempt's priority, which determines how long it waits while a circuit is open.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Priority {
+    /// A test of a contact method. It never waits, because it is how someone finds out whether a fix has worked.
+    Test,
     /// An urgent page that has just become due and has never been tried.
     NewPage,
     /// Any other urgent page.
@@ -159,6 +161,7 @@ impl Destinations {
             }
         });
         match priority {
+            Priority::Test => limits.circuit.admit_early(now, Duration::ZERO)?,
             Priority::NewPage => limits.circuit.admit_early(now, PAUSE_FIRST)?,
             Priority::Urgent => limits.circuit.admit_early(now, URGENT_PAUSE_CAP)?,
             Priority::Normal => limits.circuit.admit(now)?,

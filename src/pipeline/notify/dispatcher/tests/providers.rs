@@ -1,6 +1,7 @@
 //! Tests for providers that hang or fail, and for failures that are not the provider's fault.
 
 use super::*;
+use crate::notify::transport::MessageKind;
 
 /// Creates a new user with this address, and pages them about incident `n`.
 fn page_at(harness: &mut Harness, n: u64, channel: Channel, address: &str) {
@@ -205,6 +206,26 @@ async fn edited_url_is_not_limited_by_its_previous_host() {
     harness.page(hanging + 1, &[Channel::Webhook]);
     // Only the last of these pages is new.
     harness.inputs.drain(..harness.inputs.len() - 1);
+    run_for(&mut harness, Duration::from_millis(200)).await;
+    assert_eq!(harness.counts(Channel::Webhook).sent, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn test_page_is_sent_while_the_circuit_is_open() {
+    let respond = |message: &Message| match message.kind {
+        MessageKind::Test { .. } => after(5, sent()),
+        _ => after(5, connection_refused()),
+    };
+    let mut harness = Harness::new(&[fake(Channel::Webhook, Box::new(respond))]);
+    harness.page(6, &[Channel::Webhook]);
+    let Some(Input::Incidents(IncidentsFact::UserPaged(last))) = harness.inputs.pop() else {
+        panic!("the last input should be a page")
+    };
+    // The other five pages fail, which opens the circuit for five seconds.
+    run_for(&mut harness, Duration::from_secs(1)).await;
+
+    let test = UserPaged { number: None, purpose: Purpose::Ping, ..*last };
+    harness.inputs.push(Input::Incidents(IncidentsFact::UserPaged(Box::new(test))));
     run_for(&mut harness, Duration::from_millis(200)).await;
     assert_eq!(harness.counts(Channel::Webhook).sent, 1);
 }
