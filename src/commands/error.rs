@@ -217,9 +217,10 @@ fn client_error(error: &pd_client::Error) -> (Exit, Option<String>) {
             ),
         ),
         Error::Untrusted { remedy, .. } => (Exit::Unreachable, Some(remedy.clone())),
-        Error::Unavailable { status: 429, .. } => {
-            (Exit::Unreachable, Some("the server is busy; try again in a moment".to_owned()))
-        }
+        Error::Unavailable { status: 429, .. } => (
+            Exit::Unreachable,
+            Some("the server is busy or a rate limit was reached; try again later".to_owned()),
+        ),
         Error::Unavailable { .. } => {
             (Exit::Unreachable, Some("run `pd doctor` or check the server log".to_owned()))
         }
