@@ -265,6 +265,8 @@ fn self_monitoring_incident_stays_open_until_unresponsive_provider_recovers() {
     );
     fixture.email.accept_all();
     fixture.email.wait_for(2, LIMIT);
+    // Recovery takes two successes, and one that is sampled together with the last failure does not count.
+    assert_eq!(fixture.rig.trigger("heard").status, 202);
     fixture.rig.wait_until("it is resolved", LIMIT, || !opened());
     assert_eq!(
         fixture.own_incidents(key).len(),
