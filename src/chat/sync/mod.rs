@@ -13,6 +13,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use pd_api::replies::Polling;
 use pd_base::backoff::Backoff;
+use pd_base::clock::within;
 use pd_channels::chat::{Error, Member, Workspace};
 use pd_channels::replies::{Awaited, Poll, Polled, Received};
 use pd_domain::notification::reply::poll::Owner;
@@ -38,11 +39,18 @@ pub(crate) async fn run(service: &Service, polling: &Polling) {
         // The result tells the app which permissions it has, and so which buttons to offer.
         let _ = service.app.platform.check().await;
         let Some(peers) = &polling.peers else { return };
+        let mut incidents = service.deps.incidents.clone();
         loop {
-            service.deps.clock.sleep(STANDBY_INTERVAL).await;
+            let known = incidents.borrow().team_channels.clone();
             if worker.context.owner().is_some_and(|owner| owner.process != peers.process) {
                 *service.app.sync_problem.lock() = None;
                 worker.memory.lock().await.displays.refresh(worker.context);
+            }
+            // A setting can be removed within one interval, and this server must have seen it in order to clear it.
+            let changed =
+                async { incidents.wait_for(|state| !state.team_channels.ptr_eq(&known)).await.is_ok() };
+            if within(&*service.deps.clock, STANDBY_INTERVAL, changed).await == Some(false) {
+                return;
             }
         }
     };
