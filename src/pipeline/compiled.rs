@@ -3,6 +3,8 @@
 //! Generic and `async` functions are compiled in the crate that calls them. These wrappers ensure that the wrapped
 //! functions are compiled only once, in this crate, which is optimized for speed.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use pd_domain::fact::Fact;
@@ -15,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 use crate::incidents::{self, Incidents};
 use crate::notify::dispatcher;
 use crate::notify::stage::Notify;
+use crate::outage::Outage;
 use crate::pacer::Job;
 use crate::purge;
 use crate::stage::{Body, Error, Loop, Replica, Stage};
@@ -66,6 +69,16 @@ pub fn run_dispatcher(
     shutdown: CancellationToken,
 ) -> BoxFuture<'static, ()> {
     Box::pin(task.run(outcomes, shutdown))
+}
+
+/// Like [`run_dispatcher`], for a server that has an outage buffer.
+#[inline(never)]
+pub fn run_buffered_dispatcher(
+    task: dispatcher::Task,
+    outage: Arc<Outage>,
+    shutdown: CancellationToken,
+) -> BoxFuture<'static, ()> {
+    Box::pin(outage.send(task, shutdown))
 }
 
 /// Non-generic wrapper for [`purge::jobs`].

@@ -13,8 +13,8 @@ const ZSTD: u8 = 1;
 /// that even this level removes most of the redundancy.
 const LEVEL: i32 = 1;
 
-/// A level that only removes repetitions. It skips entropy coding, whose tables cost more to build than a typical
-/// journal entry costs to compress.
+/// A level that stores the bytes between repetitions as they are. For a typical journal entry, building their Huffman
+/// table is a large part of the work.
 const FAST_LEVEL: i32 = -1;
 
 /// Bodies shorter than this are stored uncompressed.

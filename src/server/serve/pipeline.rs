@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use pd_pipeline::compiled::{CompiledStage as _, run_dispatcher};
+use pd_pipeline::compiled::{CompiledStage as _, run_buffered_dispatcher, run_dispatcher};
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::ingest::{self, Deps, FirstIntake};
 use pd_pipeline::notify::stage::Notify;
@@ -83,7 +82,7 @@ impl Server {
             Ok(())
         });
         let sending = match outage {
-            Some(outage) => outage.send(sends, self.sending.clone()).boxed(),
+            Some(outage) => run_buffered_dispatcher(sends, outage, self.sending.clone()),
             None => run_dispatcher(sends, self.sources.notify.local.clone(), self.sending.clone()),
         };
         self.sends.spawn(self.loops.watch("sending", sending));
