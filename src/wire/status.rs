@@ -90,6 +90,16 @@ pub struct Safeguards {
 /// The `channel` of a [`Provider`] entry that reports outdated chat channels or user groups, rather than failed pages.
 pub const CHAT_CHANNEL: &str = "chat";
 
+impl Process {
+    /// Returns the providers that have a problem, which names this server. It may no longer be the one that sends.
+    fn provider_problems(&self) -> impl Iterator<Item = Provider> {
+        self.providers.iter().filter_map(|provider| {
+            let problem = format!("{} (reported by {})", provider.problem.as_ref()?, self.node);
+            Some(Provider { problem: Some(problem), ..provider.clone() })
+        })
+    }
+}
+
 /// A notification provider, such as an SMTP relay or Twilio.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Provider {
@@ -308,16 +318,14 @@ impl Status {
         let mut providers = self.process.providers.clone();
         let others = running(&self.processes, self.time())
             .filter(|process| !process.has_exited && process.node != self.process.node);
-        for reported in
-            others.flat_map(|process| &process.providers).filter(|provider| provider.problem.is_some())
-        {
+        for reported in others.flat_map(Process::provider_problems) {
             let known = providers
                 .iter_mut()
                 .find(|known| known.channel == reported.channel && known.name == reported.name);
             match known {
-                Some(known) if known.problem.is_none() => *known = reported.clone(),
+                Some(known) if known.problem.is_none() => *known = reported,
                 Some(_) => {}
-                None => providers.push(reported.clone()),
+                None => providers.push(reported),
             }
         }
         providers

@@ -65,6 +65,15 @@ fn provider_problem_fails_the_check_only_when_no_fallback_exists() {
 }
 
 #[test]
+fn provider_problem_from_another_server_names_that_server() {
+    let sms = |problem: Option<&str>| json!([{"channel": "sms", "name": "twilio", "problem": problem}]);
+    let status = json!({"node": "east", "providers": sms(None),
+        "processes": [{"node": "west", "providers": sms(Some("no balance"))}]});
+    let found = providers(&read::<Status>(&status).unwrap().providers());
+    assert_eq!(found[0].says, "twilio (sms): no balance (reported by west)");
+}
+
+#[test]
 fn coverage_findings_keep_their_severity() {
     let check = json!({"problems": 1, "warnings": 1, "more": 2,
         "findings": [{"severity": "problem", "summary": "a gap"}, {"severity": "warning", "summary": "one mail only"}]});
