@@ -188,7 +188,7 @@ impl Hub {
             return;
         }
         let changes = Changes::between(&self.state, &current.state);
-        self.history.push(self.at.next_slot, at.next_slot, &changes);
+        self.history.push(self.at.next_slot, at.next_slot, &changes, self.parts.clock.now());
         self.traffic.add(self.parts.clock.now(), changes.events);
         self.stale |= changes.services || changes.oncalls;
         if !self.state.tokens.ptr_eq(&current.state.tokens) {

@@ -12,6 +12,13 @@ use pd_base::mutex::Mutex;
 use rusqlite::{Connection, ErrorCode, ffi};
 use tokio::sync::mpsc;
 
+/// Size of a writer's page cache. It is small, because the operating system caches the files as well.
+const WRITER_CACHE_KIB: i32 = 1024;
+
+/// Size of every other connection's page cache, which SQLite empties after each commit anyway. The caches share one pool, so
+/// over weeks the writers would grow into whatever the readers were allowed.
+const READER_CACHE_KIB: i32 = 128;
+
 /// A callback that is invoked when a failed commit leaves the disk in an unknown state. It receives the reason for
 /// the failure.
 pub type OnFatal = Arc<dyn Fn(&str) + Send + Sync>;

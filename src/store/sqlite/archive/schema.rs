@@ -6,11 +6,7 @@ use rusqlite::{Connection, OpenFlags};
 use rusqlite_migration::{M, MigrationDefinitionError, Migrations};
 
 use super::OpenError;
-use crate::sqlite::shrink;
-
-/// Size of each connection's page cache. It is small because the operating system caches the file as well, and a large
-/// one would make the server's memory grow with the archive for weeks.
-const CACHE_KIB: i32 = 1024;
+use crate::sqlite::{READER_CACHE_KIB, WRITER_CACHE_KIB, shrink};
 
 /// Schema migrations. Never change a migration that has been released; add a new one instead.
 ///
@@ -61,7 +57,7 @@ pub(super) fn open_writer(path: &Path) -> Result<Connection, OpenError> {
     connection.pragma_update(None, "checkpoint_fullfsync", true)?;
     // After a burst has grown the WAL, the next checkpoint truncates it to this size.
     connection.pragma_update(None, "journal_size_limit", 64 << 20)?;
-    connection.pragma_update(None, "cache_size", -CACHE_KIB)?;
+    connection.pragma_update(None, "cache_size", -WRITER_CACHE_KIB)?;
     connection.set_prepared_statement_cache_capacity(32);
     Migrations::from_slice(MIGRATIONS).to_latest(&mut connection).map_err(|error| match error {
         rusqlite_migration::Error::MigrationDefinition(MigrationDefinitionError::DatabaseTooFarAhead) => {
@@ -81,7 +77,7 @@ pub(super) fn open_reader(path: &Path) -> Result<Connection, rusqlite::Error> {
     // The file is opened read-write because readers must be able to update the WAL index that they share with the
     // writer. This pragma prevents all other writes.
     connection.pragma_update(None, "query_only", true)?;
-    connection.pragma_update(None, "cache_size", -CACHE_KIB)?;
+    connection.pragma_update(None, "cache_size", -READER_CACHE_KIB)?;
     connection.set_prepared_statement_cache_capacity(16);
     Ok(connection)
 }

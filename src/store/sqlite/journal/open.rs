@@ -10,7 +10,7 @@ use rusqlite::{Connection, OpenFlags};
 use super::error::OpenError;
 use super::schema;
 use super::tables::{self, JournalStates};
-use crate::sqlite::shrink;
+use crate::sqlite::{READER_CACHE_KIB, WRITER_CACHE_KIB, shrink};
 
 /// How long a statement waits for another program that is reading the file.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -37,6 +37,7 @@ pub(super) fn open(path: &Path, bytes_max: Option<u64>) -> Result<Opened, OpenEr
     if !is_ours(&writer).map_err(failed)? {
         return Err(OpenError::Foreign { path: path.to_owned() });
     }
+    writer.pragma_update(None, "cache_size", -WRITER_CACHE_KIB).map_err(failed)?;
     configure_writer(&writer, bytes_max).map_err(failed)?;
     schema::migrate(&mut writer).map_err(|error| OpenError::of_migration(path, error))?;
     // Sync the directory, so that a newly created file survives a power failure.
@@ -83,9 +84,7 @@ fn connect(path: &Path, flags: OpenFlags) -> Result<Connection, rusqlite::Error>
     conn.pragma_update(None, "synchronous", "FULL")?;
     conn.pragma_update(None, "fullfsync", true)?;
     conn.pragma_update(None, "checkpoint_fullfsync", true)?;
-    // Each body is read only once, so keep SQLite's cache small (1 MiB) and rely on the operating system's page
-    // cache.
-    conn.pragma_update(None, "cache_size", -1024)?;
+    conn.pragma_update(None, "cache_size", -READER_CACHE_KIB)?;
     conn.set_prepared_statement_cache_capacity(32);
     Ok(conn)
 }
