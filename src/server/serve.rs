@@ -90,6 +90,7 @@ pub(super) async fn serve(
         options.overload_protection,
     )
     .await?;
+    data_dir.record_store_kind(&options.config.store);
     let env = ProcessEnv {
         process: ids.uuid(clock.now()),
         clock,

@@ -126,6 +126,29 @@ fn retried_restore_revokes_only_previously_revoked_tokens() {
 }
 
 #[test]
+fn commands_without_the_configuration_do_not_fall_back_to_sqlite() {
+    let server = shared();
+    let mut rig = Rig::prepare(&configuration(&url(&[server.address], &server.new_schema())));
+    rig.add_arguments(&["--init"]);
+    rig.up();
+    assert_eq!(offline(&rig, &["backup", "backup"]).0, 0);
+    assert_eq!(rig.term(), Some(0));
+
+    let read_key = || std::fs::read(rig.data().join("key")).unwrap();
+    let key = read_key();
+    for command in ["backup other", "store rotate-key", "restore --replace backup"] {
+        let output = rig.shell(&format!("pd {command} --data data"));
+        assert_eq!(output.status.code(), Some(1), "{command}");
+        assert_contains_all(
+            &String::from_utf8_lossy(&output.stderr),
+            &["on PostgreSQL or Cassandra", "--config"],
+        );
+    }
+    assert_eq!(read_key(), key);
+    assert!(!rig.data().join("pd.db").exists());
+}
+
+#[test]
 fn config_check_fails_if_backup_directory_cannot_be_created() {
     let rig = Rig::prepare("");
     let file = rig.secret_file("file", "");

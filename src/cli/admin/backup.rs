@@ -32,7 +32,7 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
-    let installation = args.place.installation(session)?;
+    let installation = args.place.checked_installation(session)?;
     if args.to.as_os_str() == "-" {
         if std::io::stdout().is_terminal() {
             anyhow::bail!(CliError::usage(

@@ -39,7 +39,7 @@ const COLUMNS: [Column<offline::Finding>; 3] = [
 ];
 
 pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
-    let installation = args.place.installation(session)?;
+    let installation = args.place.checked_installation(session)?;
     let findings = offline::recover(&installation, args.apply)?;
     session.out.list("finding", &findings, &COLUMNS, session.now())?;
     if findings.is_empty() {

@@ -49,7 +49,7 @@ pub(crate) struct Args {
 const LISTED_MAX: usize = 20;
 
 pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
-    let installation = args.place.installation(session)?;
+    let installation = args.place.checked_installation(session)?;
     let staged = if args.from.as_os_str() == "-" {
         Some(offline::read_stream(&installation, &mut std::io::stdin().lock(), Path::new("standard input"))?)
     } else if args.from.is_file() {
@@ -61,6 +61,9 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     };
     let from = staged.as_ref().map_or(&*args.from, offline::Staged::path);
     let tokens = offline::compare_tokens(&installation, from)?;
+    if !args.replace {
+        offline::check_no_files(&installation)?;
+    }
     let should_revoke = confirm_revocation(session, &tokens, &args)?;
     offline::revoke_tokens(&installation, if should_revoke { &tokens.restored } else { &[] })?;
     let read_progress = || offline::restore_progress(&installation, from);
@@ -113,6 +116,21 @@ fn confirm_revocation(session: &mut Session, tokens: &TokenChanges, args: &Args)
         out.warn(&format!(
             "feeds deleted since the backup will work again: {}; remove them with `pd feed delete`",
             ids.join(", ")
+        ));
+    }
+    if !tokens.changed_integrations.is_empty() {
+        let names = shorten(tokens.changed_integrations.iter().map(|name| escape(name)), LISTED_MAX, "more");
+        out.warn(&format!(
+            "integrations rotated or deleted since the backup will accept their old routing keys again, and not their \
+             new ones: {}; run `pd integration rotate-key` and update the alert sources",
+            names.join(", ")
+        ));
+    }
+    if !tokens.removed_integrations.is_empty() {
+        let names = shorten(tokens.removed_integrations.iter().map(|name| escape(name)), LISTED_MAX, "more");
+        out.warn(&format!(
+            "integrations created since the backup will be lost, and their events rejected: {}",
+            names.join(", ")
         ));
     }
     if tokens.restored.is_empty() {

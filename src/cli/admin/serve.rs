@@ -87,6 +87,16 @@ impl InstallationArgs {
         };
         Ok(Installation { config, data })
     }
+
+    /// Like [`Self::installation`], for a command that would do harm on the wrong store. Fails if `--config` was
+    /// evidently forgotten.
+    pub(crate) fn checked_installation(&self, session: &Session) -> anyhow::Result<Installation> {
+        let installation = self.installation(session)?;
+        if self.config_file().is_none() {
+            installation.check_default_config()?;
+        }
+        Ok(installation)
+    }
 }
 
 pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {

@@ -31,7 +31,7 @@ pub fn backup(installation: &Installation, to: &Path) -> Result<Summary, Error> 
     let result = if installation.config.store.are_shared() {
         database::backup(installation, to)
     } else {
-        copy_all(installation, to)
+        stores::check_files_are_usable(installation).and_then(|()| copy_all(installation, to))
     };
     if result.is_err() {
         // A partial backup is useless, so remove it. If the removal fails too, report the original error.

@@ -1,11 +1,13 @@
-//! Finds the API tokens that a restore would reinstate or remove, and schedules the revocation of reinstated
+//! Finds the credentials that a restore would reinstate or remove, and schedules the revocation of reinstated
 //! tokens. The server revokes them at its next start, before it serves any requests.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
 use pd_domain::access::token::Token;
 use pd_domain::id::FeedId;
+use pd_domain::service::Integration;
 use pd_domain::state::State;
 use pd_pipeline::compiled::CompiledStage as _;
 use pd_pipeline::incidents::Incidents;
@@ -30,6 +32,10 @@ pub struct TokenChanges {
     pub returning_users: Vec<Arc<str>>,
     /// Feeds and boards that were deleted after the backup and would work again.
     pub returning_feeds: Vec<FeedId>,
+    /// Integrations, as `service/name`, whose routing key was replaced or deleted after the backup.
+    pub changed_integrations: Vec<String>,
+    /// Integrations, as `service/name`, that were created after the backup.
+    pub removed_integrations: Vec<String>,
 }
 
 /// Determines which API tokens a restore would reinstate, and which it would remove.
@@ -78,7 +84,28 @@ pub fn compare_tokens(installation: &Installation, from: &Path) -> Result<TokenC
             .filter(|id| !current.feeds.contains_key(*id))
             .copied()
             .collect(),
+        changed_integrations: unmatched_integrations(&backed_up, &current, |integration| {
+            integration.routing_key
+        }),
+        removed_integrations: unmatched_integrations(&current, &backed_up, |integration| integration.id),
     })
+}
+
+/// Names the integrations in `these` that have no counterpart with the same `identity` in `those`.
+fn unmatched_integrations<T: Ord>(
+    these: &State,
+    those: &State,
+    identity: fn(&Integration) -> T,
+) -> Vec<String> {
+    let known: BTreeSet<T> =
+        those.services.values().flat_map(|service| &service.integrations).map(identity).collect();
+    let mut names = Vec::new();
+    for service in these.services.values() {
+        let unmatched =
+            service.integrations.iter().filter(|integration| !known.contains(&identity(integration)));
+        names.extend(unmatched.map(|integration| format!("{}/{}", service.name, integration.name)));
+    }
+    names
 }
 
 fn read_state(journal: &dyn JournalStore) -> Result<Arc<State>, Error> {

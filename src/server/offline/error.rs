@@ -61,6 +61,8 @@ pub enum Error {
     /// The store has been moved elsewhere, or is an unfinished copy.
     #[error("{store}: {rejected}")]
     Unusable { store: String, rejected: journal::StoreUnusable },
+    #[error("{} belongs to a server on PostgreSQL or Cassandra, but no configuration file was given", .0.display())]
+    ConfigMissing(PathBuf),
     #[error("{0} already contains a full or partial installation; nothing was copied")]
     NotEmpty(String),
     #[error("{0} already contains data")]
@@ -114,6 +116,12 @@ impl Error {
         let hint = match self {
             Self::NoInstallation(_) => {
                 "specify the data directory with --data and the configuration file with --config"
+            }
+            Self::ConfigMissing(_) => {
+                "specify the server's configuration file with --config; to use SQLite instead, an empty file will do"
+            }
+            Self::Unusable { rejected: journal::StoreUnusable::Moved(_), .. } => {
+                "specify the server's current configuration file with --config"
             }
             Self::Exists(_) => {
                 "choose another directory, or use `pd restore --replace` to move the existing files aside"

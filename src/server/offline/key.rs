@@ -30,6 +30,8 @@ pub fn rotate_key(installation: &Installation, finish: bool) -> Result<RotationR
     // would overwrite the working key on those servers.
     if is_shared {
         check_key(installation, &path)?;
+    } else {
+        stores::check_files_are_usable(installation)?;
     }
     keeping_owner(installation, || {
         Ok(keyring::rotate(&path, is_shared, finish, SystemClock::new().now(), &SystemIds)?)

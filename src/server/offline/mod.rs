@@ -31,6 +31,7 @@ use std::path::PathBuf;
 use serde::Serialize;
 
 use crate::config::Config;
+use crate::startup::data_dir::USES_DATABASE;
 
 pub(crate) use backup::checked_backup;
 pub use backup::{backup, backup_atomically};
@@ -44,7 +45,7 @@ pub use journal::journal;
 pub use key::{check_key, install_key, rotate_key};
 pub use progress::{backup_progress, restore_progress};
 pub use recover::recover;
-pub use restore::restore;
+pub use restore::{check_no_files, restore};
 pub use stream::{Staged, read_stream, write_stream};
 pub use token_request::{RESPONSE_TIMEOUT, TokenState, create_token};
 
@@ -57,6 +58,20 @@ pub struct Installation {
     pub config: Config,
     /// Data directory.
     pub data: PathBuf,
+}
+
+impl Installation {
+    /// Checks that the default configuration, which selects SQLite, suits the data directory.
+    ///
+    /// # Errors
+    /// Returns an error if the directory's server last ran on a shared database.
+    pub fn check_default_config(&self) -> Result<(), Error> {
+        if self.data.join(USES_DATABASE).exists() {
+            Err(Error::ConfigMissing(self.data.clone()))
+        } else {
+            Ok(())
+        }
+    }
 }
 
 /// A boxed future, used instead of `async fn`. An `async fn` and everything it calls would be compiled again in

@@ -43,14 +43,11 @@ pub(super) fn replace_files(
     let restores = destinations(installation, from, &manifest)?;
     files::create_dir(&installation.data)?;
     let mut locks = vec![files::lock(&installation.data.join("lock"))?];
-    let archive = stores::archive_file(installation)?;
-    let mut existing: Vec<PathBuf> = vec![installation.data.join("key")];
-    for store in stores::journal_files(installation)?.into_iter().map(|(path, _)| path).chain([archive]) {
+    for store in store_paths(installation)? {
         files::create_dir(disk::parent_dir(&store))?;
         locks.push(files::lock(&disk::with_suffix(&store, ".lock"))?);
-        existing.extend(STORE_FILES.map(|suffix| disk::with_suffix(&store, suffix)));
     }
-    existing.retain(|path| path.exists());
+    let existing = existing_files(installation)?;
     if let Some(path) = existing.first().filter(|_| !replace) {
         return Err(Error::Exists(path.clone()));
     }
@@ -83,6 +80,32 @@ pub(super) fn replace_files(
     }
     let bytes = manifest.files.iter().map(|part| part.bytes).sum();
     Ok(Summary { path: installation.data.clone(), files: restores.len() as u64, bytes, replaced })
+}
+
+/// Checks that a restore to SQLite would replace nothing. This lets a caller fail before it asks any questions.
+///
+/// # Errors
+/// Returns an error if the installation is on SQLite and has data.
+pub fn check_no_files(installation: &Installation) -> Result<(), Error> {
+    if installation.config.store.are_shared() {
+        return Ok(());
+    }
+    existing_files(installation)?.into_iter().next().map_or(Ok(()), |path| Err(Error::Exists(path)))
+}
+
+fn store_paths(installation: &Installation) -> Result<Vec<PathBuf>, Error> {
+    let journals = stores::journal_files(installation)?.into_iter().map(|(path, _)| path);
+    Ok(journals.chain([stores::archive_file(installation)?]).collect())
+}
+
+/// Returns the files that a restore would replace.
+fn existing_files(installation: &Installation) -> Result<Vec<PathBuf>, Error> {
+    let mut existing = vec![installation.data.join("key")];
+    for store in store_paths(installation)? {
+        existing.extend(STORE_FILES.map(|suffix| disk::with_suffix(&store, suffix)));
+    }
+    existing.retain(|path| path.exists());
+    Ok(existing)
 }
 
 /// Returns the destination of each file in the backup. The journals must be split across the configured stores in

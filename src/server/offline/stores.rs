@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
-use pd_store::journal::{JournalName, JournalStore, StoreRole};
+use pd_store::journal::{JournalName, JournalStore, StoreRole, find_unusable};
 use pd_store::postgres::Purpose;
 use pd_store::sqlite::journal::ReadOnlyStore;
 use tokio::runtime::Runtime;
@@ -89,6 +89,18 @@ pub(super) fn open_read_only(installation: &Installation) -> Result<Vec<StoreWit
         stores.push((Arc::new(ReadOnlyStore::open(&path)?), roles));
     }
     Ok(stores)
+}
+
+/// Fails if the SQLite store was moved elsewhere or is an unfinished copy. A server would refuse to use it too.
+pub(super) fn check_files_are_usable(installation: &Installation) -> Result<(), Error> {
+    for (path, _) in journal_files(installation)? {
+        // A missing or damaged file is reported by whatever needs its contents.
+        let Ok(store) = ReadOnlyStore::open(&path) else { continue };
+        if let Ok(Some(rejected)) = block_on(async { Ok(find_unusable(&store).await?) }) {
+            return Err(Error::Unusable { store: path.display().to_string(), rejected });
+        }
+    }
+    Ok(())
 }
 
 /// Opens all journal stores for reading while a server may be running. On PostgreSQL, the stores show a consistent

@@ -17,6 +17,9 @@ use super::file_permissions::PrivateFiles;
 /// Version of the layout that this release creates and reads.
 const LAYOUT: u32 = 1;
 
+/// This file exists if the directory's server last ran on PostgreSQL or Cassandra.
+pub(crate) const USES_DATABASE: &str = "uses-database";
+
 /// Why the data directory cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -77,6 +80,13 @@ impl DataDir {
     /// Checks that the directory's layout and key file are usable, without locking or changing anything.
     pub(crate) fn check(path: &Path) -> Result<(), Error> {
         read_key(path, has_layout(path)?).map(drop)
+    }
+
+    /// Records whether the server uses a shared database, so that offline commands can tell when they were run without
+    /// its configuration. Errors are ignored, because a full disk must not stop such a server from starting.
+    pub(crate) fn record_store_kind(&self, stores: &Stores) {
+        let marker = self.at(USES_DATABASE);
+        let _ = if stores.are_shared() { File::create(marker).map(drop) } else { fs::remove_file(marker) };
     }
 
     /// Syncs the directory, so that file creations and deletions are durable.

@@ -100,3 +100,31 @@ fn interrupted_backup_stream_fails_and_cannot_be_restored() {
     rig.up();
     rig.wait_until("the event is restored", LIMIT, || rig.ok(&["list"]).contains("in the stream"));
 }
+
+#[test]
+fn restore_lists_changed_integrations_and_can_be_undone() {
+    let mut rig = Rig::start_alone("");
+    let add = |name| rig.ok(&["integration", "add", "shop", "events", "--name", name]);
+    rig.ok(&["service", "create", "shop", "--policy", "default"]);
+    add("rotated");
+    add("untouched");
+    run(&rig, "pd backup --data data before");
+    rig.ok(&["integration", "rotate-key", "shop", "rotated", "--overlap", "none"]);
+    add("added");
+    assert_eq!(rig.term(), Some(0));
+
+    let refused = run_expecting(&rig, 1, "pd restore --data data before");
+    assert!(refused.contains("already exists") && !refused.contains("warning"), "{refused}");
+    let restored = run(&rig, "pd restore --data data --replace before");
+    assert_contains_all(
+        &restored,
+        &["not their new ones: shop/rotated;", "their events rejected: shop/added\n"],
+    );
+
+    run(
+        &rig,
+        "pd backup undo --data data/replaced-* --config /dev/null; pd restore --data data --replace undo",
+    );
+    rig.up();
+    assert_contains_all(&rig.ok(&["integration", "list", "shop"]), &["added"]);
+}

@@ -26,6 +26,10 @@ fn server_runs_on_verified_copy_of_sqlite_store() {
     assert!(stdout.contains("moved") && stdout.contains("next.db"), "{stdout}");
     let error = rig.try_up().unwrap_err();
     assert!(error.contains("was moved to") && error.contains("next.db"), "{error}");
+    for command in [["backup", "stale"], ["store", "rotate-key"]] {
+        let error = failing_output(&rig, &[&command[..], &["--data", &data]].concat(), 1);
+        assert!(error.contains("was moved to") && error.contains("--config"), "{error}");
+    }
     rig.configure("[store]\ndefault = \"sqlite:next.db\"\n");
     rig.up();
     assert_eq!(open_incidents(&rig).len(), 1);

@@ -35,7 +35,7 @@ pub(super) struct Args {
 }
 
 pub(super) fn run(session: &mut Session, args: &Args) -> anyhow::Result<Exit> {
-    let installation = args.place.installation(session)?;
+    let installation = args.place.checked_installation(session)?;
     let rotated = offline::rotate_key(&installation, args.finish)?;
     let path = installation.data.join("key");
     let (state, message) = match rotated {

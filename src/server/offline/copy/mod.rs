@@ -85,9 +85,12 @@ pub fn copy<'a>(request: &'a MoveRequest, report: ProgressCallback<'a>) -> super
             return Err(Error::UndrainedBuffer { server: "this server".to_owned(), events });
         }
         let from = OpenStores::open(&request.from, &request.data, Missing::Fail, Purpose::Serving).await?;
-        let to = OpenStores::open(&request.to, &request.data, Missing::Create, Purpose::Serving).await?;
+        // Check before opening the destination, which creates its files.
         if !request.force {
             from.check_no_processes().await?;
+        }
+        let to = OpenStores::open(&request.to, &request.data, Missing::Create, Purpose::Serving).await?;
+        if !request.force {
             to.check_no_processes().await?;
         }
         Migration::new(&from, &to, report).run().await
