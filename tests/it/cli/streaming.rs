@@ -144,6 +144,11 @@ fn streaming_commands_resume_after_server_restart() {
     let hook_input = std::fs::read_to_string(rig.home().join("told-2")).unwrap();
     assert_eq!(serde_json::from_str::<Value>(&hook_input).unwrap()["incident_key"], "one");
 
+    // `pd wait` prints only new entries, so a note shows that it has connected.
+    rig.wait_until("`pd wait` is connected", LIMIT, || {
+        rig.ok(&["note", "before", "still there?"]);
+        poll(Duration::from_secs(1), || !wait.out().is_empty())
+    });
     rig.kill9();
     for running in [&list, &log, &incident_log, &watch, &wait] {
         running.wait_for_error_text("offline since ");
