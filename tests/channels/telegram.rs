@@ -74,7 +74,7 @@ async fn acknowledge_button_is_included_even_for_large_incident_numbers() {
             contact_method: "PZZZZZZ".parse().unwrap(),
             incidents: vec![IncidentNumber::new(number)],
             sent_at: Timestamp::from_millis(4_200_000_000_000),
-            epoch: Some(100_000),
+            epoch: Some(u32::MAX),
         };
         let token = Some(Keyring::new([7; 32]).sign_reply_token(&grant));
         let message = Message { token, ..fixture::message_to(ANN.to_string()) };

@@ -84,7 +84,7 @@ pub enum Fact {
     },
     /// The store was restored from a backup. Page numbering starts over.
     EpochStarted {
-        /// The new epoch, starting at 1.
+        /// The new epoch, which is greater than the previous one.
         epoch: u32,
         at: Timestamp,
     },

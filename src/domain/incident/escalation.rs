@@ -129,7 +129,7 @@ impl PageId {
         Self { epoch, n }
     }
 
-    /// Returns the epoch, which is the number of restores from a backup before the page was created.
+    /// Returns the epoch in which the page was created. It is 0 until the first restore from a backup.
     pub const fn epoch(self) -> u32 {
         self.epoch
     }

@@ -135,7 +135,7 @@ pub enum Fact {
     },
     /// The store was restored from a backup. Claims that were open in the backup have an unknown outcome.
     EpochStarted {
-        /// The new epoch, starting at 1.
+        /// The new epoch, which is greater than the previous one.
         epoch: u32,
         at: Timestamp,
     },

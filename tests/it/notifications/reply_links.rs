@@ -104,7 +104,7 @@ fn link_issued_before_restore_cannot_open_new_incident_with_same_number() {
     let [data, copy] =
         [fixture.rig.data(), &fixture.rig.home().join("copy")].map(|path| path.display().to_string());
     fixture.rig.ok(&["backup", "--data", &data, &copy]);
-    // Restore twice, to cover the case in which both restores start an epoch with the same number.
+    // Restore twice, because the backup knows nothing about its first restore.
     let mut earlier: Vec<String> = Vec::new();
     let mut lost_ids: Vec<String> = Vec::new();
     for round in 0..3 {

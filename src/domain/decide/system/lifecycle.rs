@@ -52,7 +52,7 @@ pub(crate) fn remove_archived(draft: &mut Draft, number: IncidentNumber, revisio
 
 pub(crate) fn start_epoch(draft: &mut Draft) {
     if let Some(account) = &draft.state.account {
-        let epoch = account.epoch + 1;
+        let epoch = next_epoch(account.epoch, draft.now);
         draft.emit(Fact::EpochStarted { epoch, at: draft.now });
         draft.shift_incident_ids();
         // Links identify incidents by number, and numbers are reused after a restore, so all links are revoked. The
@@ -68,6 +68,18 @@ pub(crate) fn start_epoch(draft: &mut Draft) {
             })));
         }
     }
+}
+
+/// Returns the number of the epoch that starts now.
+///
+/// It follows the clock, because a backup does not know about earlier restores of the same backup. With a counter, they
+/// would share an epoch and its notification IDs, and a receiver that deduplicates would drop pages.
+fn next_epoch(previous: u32, now: Timestamp) -> u32 {
+    /// The start of 2026. A recent origin keeps IDs and reply tokens short.
+    const ORIGIN: Timestamp = Timestamp::from_millis(1_767_225_600_000);
+    // Ignore a clock that is decades ahead, which would leave no numbers for later restores.
+    let seconds = i32::try_from(now.since(ORIGIN).as_secs()).map_or(0, i32::cast_unsigned);
+    seconds.max(previous + 1)
 }
 
 /// Returns a time up to which the restored data is known to be complete.

@@ -287,18 +287,22 @@ fn event_with_unknown_routing_key_is_quarantined() {
 }
 
 #[test]
-fn page_ids_start_over_in_new_epoch_after_restore() {
-    let mut world = World::new();
-    for (dedup_key, page) in [("a", (0, 1)), ("b", (1, 1))] {
-        let trigger = world.event(EventAction::Trigger, dedup_key, 1, Duration::ZERO);
-        let facts = world.decide(&[trigger]);
-        let id = facts.iter().find_map(|fact| match fact {
-            Fact::UserPaged(paged) => Some((paged.page.epoch(), paged.page.n())),
+fn page_ids_are_not_reused_after_restoring_a_backup_twice() {
+    let mut ids = Vec::new();
+    for restored_after in [None, Some(Duration::from_secs(60)), Some(Duration::from_secs(61))] {
+        let mut world = World::new();
+        if let Some(elapsed) = restored_after {
+            world.now = world.now.plus(elapsed);
+            world.decide(&[Input::Restored]);
+        }
+        let trigger = world.event(EventAction::Trigger, "a", 1, Duration::ZERO);
+        ids.extend(world.decide(&[trigger]).iter().filter_map(|fact| match fact {
+            Fact::UserPaged(paged) => Some(paged.page),
             _ => None,
-        });
-        assert_eq!(id, Some(page));
-        world.decide(&[Input::Restored]);
+        }));
     }
+    assert_eq!(ids.iter().map(|id| id.n()).collect::<Vec<_>>(), [1, 1, 1]);
+    assert!(ids.is_sorted_by(|earlier, later| earlier.epoch() < later.epoch()), "{ids:?}");
 }
 
 #[test]
