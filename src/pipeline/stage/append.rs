@@ -58,14 +58,7 @@ impl<S: Stage> Loop<S> {
                 }
                 Ok(AppendResult::Taken(theirs)) => {
                     self.latency.record(took);
-                    if self.is_verified() {
-                        self.apply(&theirs, self.env.clock.monotonic())?;
-                    } else {
-                        self.catch_up().await?;
-                    }
-                    // Another process's entry took the slot, but this process still owns the work.
-                    self.ownership.record_local_work(WorkKind::Consuming, self.env.clock.monotonic());
-                    self.start_over();
+                    self.lose_slot_to(&theirs).await?;
                     return Ok(BatchResult::Progress);
                 }
                 Ok(AppendResult::Sealed) => {
@@ -91,6 +84,24 @@ impl<S: Stage> Loop<S> {
                 }
             }
         }
+    }
+
+    /// Applies the entry that another process appended first, and prepares to decide the remaining inputs again.
+    async fn lose_slot_to(&mut self, theirs: &Entry) -> Result<(), Error> {
+        let is_abandoned = self.is_abandoned(theirs);
+        self.following.abandoned_entry = is_abandoned.then_some(theirs.id);
+        if self.is_verified() {
+            self.apply(theirs, self.following.known_until)?;
+        } else {
+            self.catch_up().await?;
+        }
+        // This process still owns the work, unless the entry consumed inputs. A takeover that met an abandoned entry
+        // is still in progress, and the next append completes it.
+        if !is_abandoned {
+            self.ownership.record_local_work(WorkKind::Consuming, self.env.clock.monotonic());
+        }
+        self.start_over();
+        Ok(())
     }
 
     /// Makes one append attempt, after checking that the journal still matches this replica.

@@ -46,6 +46,8 @@ pub(super) struct Following {
     pub(super) remote_backlog_since: Option<Timestamp>,
     /// The dead peers that this stage has reacted to.
     pub(super) known_dead_peers: BTreeSet<Uuid>,
+    /// The ID of an entry that does not count as progress. See [`Loop::is_abandoned`].
+    pub(super) abandoned_entry: Option<Uuid>,
 }
 
 impl Following {
@@ -61,6 +63,7 @@ impl Following {
             successful_checks: [now; 2],
             remote_backlog_since: None,
             known_dead_peers: BTreeSet::new(),
+            abandoned_entry: None,
         }
     }
 }
@@ -96,6 +99,7 @@ impl<S: Stage> Loop<S> {
         let started_at = self.env.clock.now();
         self.following.followed_at = self.env.clock.monotonic();
         let next = self.replica.next;
+        let written_after = self.following.known_until;
         let mut moved = false;
         let new_entries = self.read_verified(verify).await;
         self.following
@@ -109,7 +113,7 @@ impl<S: Stage> Loop<S> {
         match new_entries {
             Ok(NewEntries::Entries(entries)) => {
                 for entry in &entries {
-                    moved |= self.apply(entry, self.following.followed_at)?;
+                    moved |= self.apply(entry, written_after)?;
                 }
                 if entries.is_empty() && !self.ownership.is_alone() {
                     self.publishers.status.send_modify(|status| status.followed_at = Some(started_at));
@@ -135,16 +139,19 @@ impl<S: Stage> Loop<S> {
         Ok(next != self.replica.next)
     }
 
-    /// Applies a durable entry from another process, fetched by a read that started at `read_at`. Returns whether
-    /// the entry consumed any inputs.
-    pub(super) fn apply(&mut self, entry: &Entry, read_at: Duration) -> Result<bool, Error> {
+    /// Applies a durable entry from another process. `written_after` is the last time that this process saw the
+    /// journal without it. Returns whether the entry consumed any inputs.
+    pub(super) fn apply(&mut self, entry: &Entry, written_after: Duration) -> Result<bool, Error> {
         let timers = self.due_timers();
         self.publishers.recent_entries.lock().insert(self.replica.next, entry);
         let body = self.replica.apply(&self.journal, entry)?;
+        // If the writer is dead, this entry may hold claims that have not been released yet.
+        self.following.known_dead_peers.remove(&entry.writer);
         if let Sharing::Shared(peer_settings) = &self.settings.sharing
             && entry.writer != self.env.process
+            && self.following.abandoned_entry != Some(entry.id)
         {
-            let written_at = self.estimate_write_time(entry, read_at);
+            let written_at = self.estimate_write_time(entry, written_after);
             peer_settings.dead_peers.record_alive(entry.writer, written_at);
             for kind in self.work_done(&body, timers, &self.replica.state) {
                 self.ownership.record_remote_work(kind, entry.writer, written_at);
@@ -154,14 +161,26 @@ impl<S: Stage> Loop<S> {
         Ok(!body.cursors.is_empty())
     }
 
+    /// Whether an entry that took this process's slot is an old one from a process that has stalled.
+    ///
+    /// On Cassandra, an append whose coordinator fails can stay invisible until the next append to that slot
+    /// completes it. If such an entry counted as progress, a takeover would have to wait for a second timeout.
+    pub(super) fn is_abandoned(&self, entry: &Entry) -> bool {
+        let Sharing::Shared(peer_settings) = &self.settings.sharing else { return false };
+        let has_stalled = self.ownership.is_taking_over_from(entry.writer)
+            || peer_settings.dead_peers.all().contains(&entry.writer);
+        has_stalled && self.env.clock.now().since(entry.at) >= peer_settings.stall_timeout
+    }
+
     /// Estimates when another process's entry was written, in monotonic time.
     ///
-    /// A read can hang for seconds when a datacenter fails, and that delay must not make an old entry look like
-    /// recent progress. However, if all reads are slow, the entry's append is assumed to have been slow too.
-    fn estimate_write_time(&self, entry: &Entry, read_at: Duration) -> Duration {
+    /// Reads can hang or fail for seconds when a datacenter fails, and that delay must not make an old entry look
+    /// like recent progress. However, if all reads are slow, the entry's append is assumed to have been slow too.
+    /// `written_after` limits the error if the writer's clock is behind.
+    fn estimate_write_time(&self, entry: &Entry, written_after: Duration) -> Duration {
         let now = self.env.clock.monotonic();
         let decided_at = now.saturating_sub(self.env.clock.now().since(entry.at));
-        (decided_at.max(read_at) + self.estimate_append_time()).min(now)
+        (decided_at.max(written_after) + self.estimate_append_time()).min(now)
     }
 
     /// Estimates append latency from read latency. Reads are the better guide because a standby server reads

@@ -168,6 +168,11 @@ impl Ownership {
         self.work.get(&kind).filter(|work| work.owned && !work.proven).map(|work| work.last_worker)
     }
 
+    /// Whether this process has begun, but not completed, a takeover of any work from `process`.
+    pub(super) fn is_taking_over_from(&self, process: Uuid) -> bool {
+        self.work.keys().any(|kind| self.takes_over_from(*kind) == Some(process))
+    }
+
     /// Returns the monotonic time since which this work has made no progress.
     pub(super) fn stalled_since(&self, kind: WorkKind) -> Option<Duration> {
         self.work.get(&kind)?.stalled.map(|(_, since)| since)

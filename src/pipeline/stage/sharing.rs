@@ -81,26 +81,30 @@ pub(super) struct DeadPeers(Arc<watch::Sender<BTreeMap<Uuid, PeerState>>>);
 #[derive(Clone, Copy, Debug, Default)]
 struct PeerState {
     last_seen_at: Option<Duration>,
-    dead: bool,
+    /// One stall timeout before the latest takeover from this peer, or `None` if there was no takeover.
+    expected_after: Option<Duration>,
+}
+
+impl PeerState {
+    fn is_dead(self) -> bool {
+        self.expected_after.is_some_and(|expected| self.last_seen_at.is_none_or(|seen| seen <= expected))
+    }
 }
 
 impl DeadPeers {
     /// Records that work was taken over from `process`. If any stage has heard from that process within
     /// `stall_timeout`, the process is merely behind on one kind of work and is not marked as dead.
     pub(super) fn record_takeover(&self, process: Uuid, now: Duration, stall_timeout: Duration) {
-        self.update(process, |peer| {
-            peer.dead |= peer.last_seen_at.is_none_or(|at| now.saturating_sub(at) >= stall_timeout);
-        });
+        self.update(process, |peer| peer.expected_after = Some(now.saturating_sub(stall_timeout)));
     }
 
-    pub(super) fn record_alive(&self, process: Uuid, now: Duration) {
-        self.update(process, |peer| {
-            *peer = PeerState { last_seen_at: peer.last_seen_at.max(Some(now)), dead: false }
-        });
+    /// Records that `process` was alive at a time, which may be well in the past if a stage's reads were delayed.
+    pub(super) fn record_alive(&self, process: Uuid, at: Duration) {
+        self.update(process, |peer| peer.last_seen_at = peer.last_seen_at.max(Some(at)));
     }
 
     pub(super) fn all(&self) -> BTreeSet<Uuid> {
-        self.0.borrow().iter().filter(|(_, peer)| peer.dead).map(|(process, _)| *process).collect()
+        self.0.borrow().iter().filter(|(_, peer)| peer.is_dead()).map(|(process, _)| *process).collect()
     }
 
     fn update(&self, process: Uuid, change: impl FnOnce(&mut PeerState)) {
@@ -167,6 +171,8 @@ mod tests {
         assert!(dead_peers.all().is_empty());
         dead_peers.record_takeover(peer, at(15), STALL_TIMEOUT);
         assert_eq!(dead_peers.all(), BTreeSet::from([peer]));
+        dead_peers.record_alive(peer, at(9));
+        assert_eq!(dead_peers.all(), BTreeSet::from([peer]), "an old entry is no sign of life");
         dead_peers.record_alive(peer, at(16));
         assert!(dead_peers.all().is_empty());
         // The nil ID means that no process was ever seen doing the work.

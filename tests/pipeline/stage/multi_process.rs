@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use pd_domain::command::CommandResult;
 use pd_domain::user::Channel;
-use pd_kit::memory::journal::NoFaults;
+use pd_kit::memory::journal::{Fault, NoFaults, Op};
+use pd_pipeline::stage::PeerSettings;
+use pd_store::journal::JournalName;
 
 use super::fixture::Fixture;
 use super::fleet::{Fleet, TransportMode};
@@ -100,6 +102,37 @@ async fn page_is_sent_within_failover_time_after_active_process_dies() {
         let took = fleet.fixture.clock.monotonic() - began;
         assert!(took < TAKEOVER, "seed {seed}: {took:?}");
         fleet.assert_no_message_repeated();
+        fleet.shutdown().await;
+    }
+}
+
+/// When a datacenter fails, reads time out for a while, so a standby sees the dead process's last entries late.
+#[tokio::test(start_paused = true)]
+async fn failed_read_does_not_add_second_timeout_to_failover() {
+    for seed in 0..5 {
+        let mut fleet = Fleet::new(Fixture::new(seed, NoFaults), &[1, 2]).await;
+        fleet.open(1, "first").await.unwrap();
+        fleet.fixture.clock.sleep(Duration::from_secs(60)).await;
+        let working = worker(&fleet);
+        let standby = *fleet.processes.keys().find(|process| **process != working).unwrap();
+
+        let mut timeout =
+            Some(Fault::Late { reported: Duration::from_millis(1800), applied: Duration::ZERO });
+        fleet.fixture.set_faults(move |op: &Op| {
+            let is_affected = op.process == standby && op.journal == Some(JournalName::notify());
+            timeout.take_if(|_| is_affected).unwrap_or(Fault::None)
+        });
+        fleet.open(working, "second").await.unwrap();
+        wait_until_sent(&fleet, Channel::Console, 2).await;
+        // Let the outcome be recorded, so that the notify stage has no work left.
+        fleet.fixture.clock.sleep(Duration::from_millis(100)).await;
+        fleet.kill(working).await;
+
+        let began = fleet.fixture.clock.monotonic();
+        fleet.open(standby, "third").await.unwrap();
+        wait_until_sent(&fleet, Channel::Console, 3).await;
+        let took = fleet.fixture.clock.monotonic() - began;
+        assert!(took < 2 * PeerSettings::default().stall_timeout, "seed {seed}: {took:?}");
         fleet.shutdown().await;
     }
 }

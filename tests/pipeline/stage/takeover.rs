@@ -242,6 +242,36 @@ async fn standby_takes_over_from_dead_or_hung_process() {
     }
 }
 
+/// On Cassandra, the first append of a takeover can complete the last append of the process that died.
+#[tokio::test(start_paused = true)]
+async fn late_entry_from_dead_process_does_not_restart_takeover() {
+    let fixture = Fixture::new(3, NoFaults);
+    let active = run(&fixture, 1).await;
+    let mut names = Vec::new();
+    feed_for(&fixture, &mut names, TAKEOVER, Duration::from_millis(500)).await;
+    let standby = run(&fixture, 2).await;
+    feed_for(&fixture, &mut names, TAKEOVER, Duration::from_millis(500)).await;
+
+    let clock = Arc::clone(&fixture.clock);
+    let visible_at = clock.monotonic() + Duration::from_secs(4);
+    fixture.set_faults(move |op: &Op| {
+        let remaining = visible_at.saturating_sub(clock.monotonic());
+        match op.process {
+            1 if is_own_append(op) => Fault::Late { reported: TAKEOVER, applied: remaining },
+            2 if is_own_append(op) => Fault::Stall(remaining + Duration::from_millis(1)),
+            _ => Fault::None,
+        }
+    });
+    feed_for(&fixture, &mut names, Duration::from_secs(1), Duration::from_millis(500)).await;
+    active.kill().await;
+
+    wait_until_counted(&fixture, &standby, &names).await;
+    let delay = fixture.clock.monotonic() - visible_at;
+    assert!(delay < Duration::from_millis(500), "the takeover took {delay:?} more");
+    standby.stop().await;
+    fixture.assert_each_once(names).await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn racing_processes_neither_lose_nor_duplicate_inputs() {
     for seed in 0..2 {
