@@ -90,7 +90,7 @@ pub(super) async fn serve(
         options.overload_protection,
     )
     .await?;
-    data_dir.record_store_kind(&options.config.store);
+    data_dir.record_stores(&options.config.store);
     let env = ProcessEnv {
         process: ids.uuid(clock.now()),
         clock,
@@ -238,6 +238,12 @@ impl Server {
             startup::ensure_installation(handles, &self.data_dir, ids, contexts, &self.url).await?
         };
         let state = Arc::clone(&self.incidents.state.borrow());
+        // Sending continues, because there is no other server to leave the pages to, and some may not need the key.
+        if !startup::has_matching_keys(&self.data_dir.keyring, &state) {
+            let problem = startup::describe_wrong_key(&self.data_dir, &state);
+            tracing::error!(problem);
+            self.problem.send_replace(Some(problem));
+        }
         startup_secrets::revoke_tokens(&self.data_dir, &self.commands, &state).await;
         local_monitor_host::ensure_service(&self.commands, &state, ids, &self.env.clock).await;
         let data_dir = Arc::clone(&self.data_dir);

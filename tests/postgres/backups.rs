@@ -141,7 +141,7 @@ fn commands_without_the_configuration_do_not_fall_back_to_sqlite() {
         assert_eq!(output.status.code(), Some(1), "{command}");
         assert_contains_all(
             &String::from_utf8_lossy(&output.stderr),
-            &["on PostgreSQL or Cassandra", "--config"],
+            &["no configuration file was given", "--config"],
         );
     }
     assert_eq!(read_key(), key);

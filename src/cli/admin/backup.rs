@@ -49,6 +49,13 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let summary =
         bar.poll("copying", read_progress, || offline::backup_atomically(&installation, &args.to))?;
     drop(bar);
+    // A backup of a database has already been checked. On SQLite, the data is worth keeping even without its key.
+    if !installation.config.store.are_shared()
+        && let Err(error @ offline::Error::WrongKey(_)) =
+            offline::check_key(&installation, &installation.data.join("key"))
+    {
+        session.out.warn(&format!("{error}; the backup has the same problem"));
+    }
     let now = session.now();
     session.out.object("backup", &summary, |_| self::backup_summary("wrote", &summary), now)?;
     Ok(Exit::Ok)

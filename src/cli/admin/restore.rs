@@ -80,6 +80,8 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     )?;
     if let Some(replaced) = &summary.replaced {
         session.out.note(&format!("the replaced data is in {}", replaced.display()));
+    } else if args.replace {
+        session.out.warn("there was no data to replace: if you expected some, check --data and --config");
     }
     if let Ok(events @ 1..) = offline::buffered_events(&installation.data) {
         let events = pd_base::text::count_of(usize::try_from(events).unwrap_or(usize::MAX), "event");
@@ -98,6 +100,9 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 /// again.
 fn confirm_revocation(session: &mut Session, tokens: &TokenChanges, args: &Args) -> anyhow::Result<bool> {
     let out = &mut session.out;
+    if tokens.has_wrong_key {
+        out.warn("the backup's key file cannot decrypt its contact methods: pages will fail until you install the right `key`");
+    }
     if !tokens.removed.is_empty() {
         out.note(&format!(
             "tokens created since the backup will be revoked: {}",

@@ -11,6 +11,7 @@ use pd_domain::service::Integration;
 use pd_domain::state::State;
 use pd_pipeline::compiled::CompiledStage as _;
 use pd_pipeline::incidents::Incidents;
+use pd_pipeline::keyring::Keyring;
 use pd_store::journal::JournalStore;
 use pd_store::sqlite::journal::ReadOnlyStore;
 
@@ -18,6 +19,7 @@ use super::manifest::Manifest;
 use super::stores::block_on;
 use super::{Error, Installation, files};
 use crate::REVOKED_TOKENS;
+use crate::startup::has_matching_keys;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct TokenChanges {
@@ -26,6 +28,8 @@ pub struct TokenChanges {
     pub restored: Vec<Arc<Token>>,
     /// Tokens that were created after the backup and would no longer be valid.
     pub removed: Vec<Arc<Token>>,
+    /// Whether the backup's key file cannot decrypt the backup's own contact methods.
+    pub has_wrong_key: bool,
     /// Whether the current data could be read for the comparison.
     pub compared: bool,
     /// The names of users who were deleted after the backup and could sign in again.
@@ -49,6 +53,8 @@ pub fn compare_tokens(installation: &Installation, from: &Path) -> Result<TokenC
         return Err(Error::NotABackup { path: from.to_owned(), reason });
     };
     let backed_up = read_state(&ReadOnlyStore::open(&from.join(&part.name))?)?;
+    let has_wrong_key =
+        Keyring::load(&from.join("key")).is_ok_and(|keyring| !has_matching_keys(&keyring, &backed_up));
     // It is not an error if the current data is unreadable, since that may be the very reason for the restore.
     let current = if installation.config.store.are_shared() {
         super::database::replaced_journal(installation)
@@ -69,6 +75,7 @@ pub fn compare_tokens(installation: &Installation, from: &Path) -> Result<TokenC
     else {
         return Ok(TokenChanges {
             restored: backed_up.tokens.values().cloned().collect(),
+            has_wrong_key,
             ..TokenChanges::default()
         });
     };
@@ -76,6 +83,7 @@ pub fn compare_tokens(installation: &Installation, from: &Path) -> Result<TokenC
     Ok(TokenChanges {
         restored: without(&backed_up, &current),
         removed: without(&current, &backed_up),
+        has_wrong_key,
         compared: true,
         returning_users: deleted_users.map(|user| Arc::clone(&user.name)).collect(),
         returning_feeds: backed_up

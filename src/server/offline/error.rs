@@ -61,10 +61,12 @@ pub enum Error {
     /// The store has been moved elsewhere, or is an unfinished copy.
     #[error("{store}: {rejected}")]
     Unusable { store: String, rejected: journal::StoreUnusable },
-    #[error("{} belongs to a server on PostgreSQL or Cassandra, but no configuration file was given", .0.display())]
+    #[error("{} belongs to a server with its own [store] settings, but no configuration file was given", .0.display())]
     ConfigMissing(PathBuf),
     #[error("{0} already contains a full or partial installation; nothing was copied")]
     NotEmpty(String),
+    #[error("{0} holds data that was moved elsewhere, so it cannot be a destination; nothing was copied")]
+    AbandonedTarget(String),
     #[error("{0} already contains data")]
     HoldsData(String),
     #[error("cannot replace the data while Cassandra node {0} is down; nothing was changed")]
@@ -118,7 +120,7 @@ impl Error {
                 "specify the data directory with --data and the configuration file with --config"
             }
             Self::ConfigMissing(_) => {
-                "specify the server's configuration file with --config; to use SQLite instead, an empty file will do"
+                "specify the server's configuration file with --config; to use the default SQLite files, pass /dev/null"
             }
             Self::Unusable { rejected: journal::StoreUnusable::Moved(_), .. } => {
                 "specify the server's current configuration file with --config"
@@ -149,6 +151,9 @@ impl Error {
                 "check the server log and `pd status`: it may be an older release, or its store may be unreachable"
             }
             Self::Stage(_) => "run `pd recover` for details",
+            Self::AbandonedTarget(_) => {
+                "use a new, empty store; on SQLite, you can move the old database files out of the directory instead"
+            }
             Self::NotEmpty(_) => "use a new, empty store",
             Self::ContentDiffers { .. } => {
                 "the source changed after the copy started, or the destination belongs to another installation: \

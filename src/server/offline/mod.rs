@@ -31,7 +31,7 @@ use std::path::PathBuf;
 use serde::Serialize;
 
 use crate::config::Config;
-use crate::startup::data_dir::USES_DATABASE;
+use crate::startup::data_dir::NEEDS_CONFIG;
 
 pub(crate) use backup::checked_backup;
 pub use backup::{backup, backup_atomically};
@@ -61,12 +61,12 @@ pub struct Installation {
 }
 
 impl Installation {
-    /// Checks that the default configuration, which selects SQLite, suits the data directory.
+    /// Checks that the default configuration suits the data directory.
     ///
     /// # Errors
-    /// Returns an error if the directory's server last ran on a shared database.
+    /// Returns an error if the directory's server last ran on other stores.
     pub fn check_default_config(&self) -> Result<(), Error> {
-        if self.data.join(USES_DATABASE).exists() {
+        if self.data.join(NEEDS_CONFIG).exists() {
             Err(Error::ConfigMissing(self.data.clone()))
         } else {
             Ok(())

@@ -197,14 +197,13 @@ impl OpenStores {
         Ok(logs)
     }
 
-    /// Whether the stores are marked as an unfinished copy. Fails if a store is marked unusable for any other
-    /// reason.
+    /// Whether the stores are marked as an unfinished copy. Fails if a store was moved elsewhere.
     pub(super) async fn is_unfinished(&self) -> Result<bool, Error> {
         let mut unfinished = false;
         for store in &self.stores {
             match find_unusable(store.journal()).await? {
                 Some(StoreUnusable::Unfinished(_)) => unfinished = true,
-                Some(rejected) => return Err(Error::Unusable { store: store.name.clone(), rejected }),
+                Some(StoreUnusable::Moved(_)) => return Err(Error::AbandonedTarget(store.name.clone())),
                 None => {}
             }
         }

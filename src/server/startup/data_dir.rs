@@ -13,12 +13,13 @@ use pd_base::lockfile::{LockError, Lockfile};
 use pd_pipeline::keyring::{self, Keyring};
 
 use super::file_permissions::PrivateFiles;
+use crate::config::Config;
 
 /// Version of the layout that this release creates and reads.
 const LAYOUT: u32 = 1;
 
-/// This file exists if the directory's server last ran on PostgreSQL or Cassandra.
-pub(crate) const USES_DATABASE: &str = "uses-database";
+/// This file exists if the directory's server last ran on other stores than the default SQLite files.
+pub(crate) const NEEDS_CONFIG: &str = "needs-config";
 
 /// Why the data directory cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -82,11 +83,12 @@ impl DataDir {
         read_key(path, has_layout(path)?).map(drop)
     }
 
-    /// Records whether the server uses a shared database, so that offline commands can tell when they were run without
-    /// its configuration. Errors are ignored, because a full disk must not stop such a server from starting.
-    pub(crate) fn record_store_kind(&self, stores: &Stores) {
-        let marker = self.at(USES_DATABASE);
-        let _ = if stores.are_shared() { File::create(marker).map(drop) } else { fs::remove_file(marker) };
+    /// Records whether the server uses the default stores, so that offline commands can tell when they were run without
+    /// its configuration. Errors are ignored, because a full disk must not stop the server from starting.
+    pub(crate) fn record_stores(&self, stores: &Stores) {
+        let marker = self.at(NEEDS_CONFIG);
+        let are_default = stores.all() == Config::default().store.all();
+        let _ = if are_default { fs::remove_file(marker) } else { File::create(marker).map(drop) };
     }
 
     /// Syncs the directory, so that file creations and deletions are durable.

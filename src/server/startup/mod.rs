@@ -102,34 +102,18 @@ impl Startup {
         let keyring = &self.data_dir.keyring;
         // Stop sending only if no user's data can be decrypted. One user's unreadable data should not keep a
         // running server from paging everyone else.
-        let is_locked_out = |state: &Arc<State>| {
-            !state.users.is_empty() && state.users.values().all(|user| needs_other_key(keyring, user))
-        };
         let mut states = self.incidents.state.clone();
-        if let Ok(state) = states.wait_for(is_locked_out).await.map(|state| Arc::clone(&state)) {
+        if let Ok(state) =
+            states.wait_for(|state| is_locked_out(keyring, state)).await.map(|state| Arc::clone(&state))
+        {
             self.report_wrong_key(&state);
         }
     }
 
     /// Stops sending, so that pages wait for a server with the right key instead of failing.
     fn report_wrong_key(&self, state: &State) {
-        let key = self.data_dir.at("key");
-        let mut problem = format!(
-            "wrong key: {} cannot decrypt this installation's contact methods. Copy the `key` file from a working \
-             server and restart",
-            key.display()
-        );
-        let unreadable: Vec<_> =
-            state.users.values().filter(|user| needs_other_key(&self.data_dir.keyring, user)).collect();
-        if let Some(user) = unreadable.first().filter(|_| unreadable.len() < state.users.len()) {
-            // Identify the user by ID rather than by name, because `/health` is public.
-            problem += &format!(
-                ". Only some users are affected, such as {}; if the right key is lost, delete and recreate them",
-                user.id
-            );
-        }
         self.key_guard.mark_wrong();
-        self.report_problem(problem);
+        self.report_problem(describe_wrong_key(&self.data_dir, state));
         self.epoch.send_replace(None);
     }
 
@@ -192,6 +176,30 @@ async fn wait_until_installed(incidents: &Handle<Incidents>) -> bool {
 /// Whether this node has the keys needed to decrypt every user's data. Two keys are in use during a key rotation.
 pub(crate) fn has_matching_keys(keyring: &keyring::Keyring, state: &State) -> bool {
     !state.users.values().any(|user| needs_other_key(keyring, user))
+}
+
+/// Whether this node cannot decrypt any user's data.
+pub(crate) fn is_locked_out(keyring: &keyring::Keyring, state: &State) -> bool {
+    !state.users.is_empty() && state.users.values().all(|user| needs_other_key(keyring, user))
+}
+
+pub(crate) fn describe_wrong_key(data_dir: &DataDir, state: &State) -> String {
+    let key = data_dir.at("key");
+    let mut problem = format!(
+        "wrong key: {} cannot decrypt this installation's contact methods. Copy the `key` file from a working \
+             server or a backup, and restart",
+        key.display()
+    );
+    let unreadable: Vec<_> =
+        state.users.values().filter(|user| needs_other_key(&data_dir.keyring, user)).collect();
+    if let Some(user) = unreadable.first().filter(|_| unreadable.len() < state.users.len()) {
+        // Identify the user by ID rather than by name, because `/health` is public.
+        problem += &format!(
+            ". Only some users are affected, such as {}; if the right key is lost, delete and recreate them",
+            user.id
+        );
+    }
+    problem
 }
 
 fn needs_other_key(keyring: &keyring::Keyring, user: &User) -> bool {

@@ -35,6 +35,11 @@ fn server_runs_on_verified_copy_of_sqlite_store() {
     assert_eq!(open_incidents(&rig).len(), 1);
     assert_eq!(open_incident(&rig, "second"), 2);
     assert_eq!(rig.term(), Some(0));
+    let error = failing_output(&rig, &["backup", "stale", "--data", &data], 1);
+    assert!(error.contains("no configuration file was given"), "{error}");
+    let error =
+        failing_output(&rig, &["store", "copy", "sqlite:next.db", "sqlite:pd.db", "--data", &data], 1);
+    assert!(error.contains("cannot be a destination"), "{error}");
 
     // Corrupt the database by overwriting pages in the middle of the file.
     let file = std::fs::File::options().write(true).open(rig.data().join("next.db")).unwrap();
