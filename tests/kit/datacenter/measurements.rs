@@ -39,6 +39,20 @@ pub(super) enum Impact {
     Outage,
 }
 
+/// A period in which nothing happened.
+#[derive(Clone, Copy, Default)]
+struct Gap {
+    /// The time since the failure. It shows whether the failure or its repair caused the gap.
+    start: Duration,
+    length: Duration,
+}
+
+impl fmt::Display for Gap {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} (from {})", seconds(self.length), seconds(self.start))
+    }
+}
+
 /// The measurements from one run.
 pub struct Figures {
     name: &'static str,
@@ -65,9 +79,9 @@ pub struct Figures {
     accept_p999: Duration,
     accept_max: Duration,
     /// The longest period during which no server accepted an event.
-    longest_without_intake: Duration,
+    longest_without_intake: Gap,
     /// The longest period during which no webhook was received.
-    longest_gap: Duration,
+    longest_gap: Gap,
     page_max: Duration,
     /// How long it took every server to accept an event after quorum was restored.
     recovered: Option<Duration>,
@@ -189,7 +203,7 @@ impl Figures {
             None => {
                 check("accepts, p99.9", self.accept_p999, ACCEPT_P999_MAX);
                 check("accepts, worst", self.accept_max, ACCEPT_MAX);
-                check("taken over", self.longest_gap, TAKEOVER_MAX);
+                check("taken over", self.longest_gap.length, TAKEOVER_MAX);
                 check("latest page", self.page_max, PAGE_MAX);
             }
         }
@@ -230,8 +244,8 @@ impl fmt::Display for Figures {
             self.invalid_rejections,
             seconds(self.accept_p999),
             seconds(self.accept_max),
-            seconds(self.longest_without_intake),
-            seconds(self.longest_gap),
+            self.longest_without_intake,
+            self.longest_gap,
             seconds(self.page_max),
         )?;
         if let Some(buffering) = &self.buffering {
@@ -333,9 +347,11 @@ impl WebhookResults {
 }
 
 /// Returns the longest gap between consecutive timestamps in the period from the failure to the end of the load.
-fn longest_gap(timestamps: impl Iterator<Item = Timestamp>, times: &Times) -> Duration {
+fn longest_gap(timestamps: impl Iterator<Item = Timestamp>, times: &Times) -> Gap {
     let mut at: Vec<Timestamp> = timestamps.filter(|at| (times.broken..times.stopped).contains(at)).collect();
     at.extend([times.broken, times.stopped]);
     at.sort_unstable();
-    at.windows(2).map(|pair| pair[1].since(pair[0])).max().unwrap_or_default()
+    let gaps =
+        at.windows(2).map(|pair| Gap { start: pair[0].since(times.broken), length: pair[1].since(pair[0]) });
+    gaps.max_by_key(|gap| gap.length).unwrap_or_default()
 }
