@@ -4,13 +4,13 @@ import json
 import secrets
 import smtplib
 import socket
-import socketserver
 import ssl
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qsl
 
 from rig import Rig, until
+from smtp_sink import Sink
 
 MAILBOX = "pd@pd.test"
 SUBMISSION_PORT, SINK_PORT, OAUTH_PORT, PD_PORT = 2587, 2525, 2580, 7434
@@ -121,46 +121,6 @@ class AuthorizationHandler(BaseHTTPRequestHandler):
         pass
 
 
-class Sink(socketserver.ThreadingTCPServer):
-    """The mail server to which Dovecot relays."""
-
-    allow_reuse_address = True
-    daemon_threads = True
-
-    def __init__(self) -> None:
-        super().__init__(("127.0.0.1", SINK_PORT), SinkHandler)
-        self.mails: list[str] = []
-
-    def wait_for(self, text: str) -> None:
-        def look() -> None:
-            assert any(text in mail for mail in self.mails), f"no email contains {text!r}"
-
-        until(look)
-
-
-class SinkHandler(socketserver.StreamRequestHandler):
-    server: Sink
-
-    def handle(self) -> None:
-        self.wfile.write(b"220 sink\r\n")
-        for line in self.rfile:
-            if line.startswith(b"QUIT"):
-                self.wfile.write(b"221 bye\r\n")
-                return
-            if line.startswith(b"DATA"):
-                self.wfile.write(b"354 go on\r\n")
-                self.server.mails.append(self.read_mail())
-            self.wfile.write(b"250 ok\r\n")
-
-    def read_mail(self) -> str:
-        lines = []
-        for line in self.rfile:
-            if line == b".\r\n":
-                break
-            lines.append(line.decode(errors="replace"))
-        return "".join(lines)
-
-
 def start_dovecot(rig: Rig) -> None:
     # Dovecot's processes run as other users.
     rig.home.chmod(0o755)
@@ -186,7 +146,7 @@ def send_with_smtplib(rig: Rig, token: str) -> bool:
 
 
 def run(rig: Rig) -> None:
-    oauth, sink = AuthorizationServer(), Sink()
+    oauth, sink = AuthorizationServer(), Sink(SINK_PORT)
     for server in (oauth, sink):
         rig.enter_context(server)
         threading.Thread(target=server.serve_forever, daemon=True).start()

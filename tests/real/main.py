@@ -13,6 +13,7 @@ import ntfy
 import openapi
 import senders
 import slack_incident
+import smtp_sink
 import twilio_sdk
 from rig import Rig
 
@@ -54,6 +55,9 @@ ABSENT = "absent: "
 surprises = 0
 for name in sys.argv[1:] or RUNS:
     with tempfile.TemporaryDirectory(prefix="pd-real-") as home, Rig(home) as rig:
+        # Postfix is the relay in its own run.
+        if name != "postfix":
+            smtp_sink.start_relay(rig)
         rig.serve()
         try:
             RUNS[name](rig)
