@@ -69,12 +69,14 @@ async fn telegram_response_determines_outcome() {
 async fn acknowledge_button_is_included_even_for_large_incident_numbers() {
     let server = Server::start();
     let transports = bot(&server, TOKEN);
-    for (n, number) in [1, 12_345, (1 << 38) - 1].into_iter().enumerate() {
+    // The token's length depends on both the incident number and the epoch.
+    let cases = [(1, u32::MAX), (12_345, u32::MAX), ((1 << 28) - 1, u32::MAX), ((1 << 38) - 1, 100_000)];
+    for (n, (number, epoch)) in cases.into_iter().enumerate() {
         let grant = ReplyGrant {
             contact_method: "PZZZZZZ".parse().unwrap(),
             incidents: vec![IncidentNumber::new(number)],
             sent_at: Timestamp::from_millis(4_200_000_000_000),
-            epoch: Some(u32::MAX),
+            epoch: Some(epoch),
         };
         let token = Some(Keyring::new([7; 32]).sign_reply_token(&grant));
         let message = Message { token, ..fixture::message_to(ANN.to_string()) };
