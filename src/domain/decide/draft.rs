@@ -149,7 +149,10 @@ impl Draft {
     /// before calling this again.
     pub(super) fn next_object_ids(&self) -> impl Iterator<Item = ObjectId> + use<> {
         let key = self.state.account.as_ref().map(|account| account.id_key);
-        (self.state.objects_total..).map_while(move |n| key.map(|key| key.object_id(n)))
+        // Skip the IDs of objects that were lost in a restore, which other systems may still refer to.
+        let shift = self.state.account.as_ref().and_then(|account| account.id_shifts.last());
+        let first = self.state.objects_total + shift.map_or(0, |shift| shift.object_offset());
+        (first..).map_while(move |n| key.map(|key| key.object_id(n)))
     }
 
     pub(super) fn next_page_id(&self) -> PageId {

@@ -25,11 +25,22 @@ const LAST_TICK: u64 = (1 << NUMBER_BITS) - (1 << 32);
 /// Minimum number of IDs that a restore skips, in case the clock is behind.
 const SKIP_MIN: u64 = 1_000_000;
 
+/// The highest offset for configuration objects, reached in 2083. It leaves over 100 million IDs for later objects.
+const OBJECT_OFFSET_MAX: u64 = 2_000_000_000;
+
 /// Starting with incident `first`, IDs encode the incident's number plus `offset`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct IdShift {
     pub first: IncidentNumber,
     pub offset: u64,
+}
+
+impl IdShift {
+    /// Returns the offset for the IDs of configuration objects that are created after this shift. There are fewer such
+    /// IDs, so only one is reserved per second.
+    pub(crate) fn object_offset(self) -> u64 {
+        (self.offset / (1000 / TICK_MILLIS)).min(OBJECT_OFFSET_MAX)
+    }
 }
 
 /// Encodes and decodes the IDs of incidents, alerts and log entries.
@@ -59,7 +70,10 @@ impl LongIds {
     /// Returns a shift that gives previously unused IDs to incident `first` and all later incidents.
     pub(crate) fn next_shift(&self, first: IncidentNumber, now: Timestamp) -> IdShift {
         let ticks = u64::try_from(now.as_millis() - ORIGIN_MILLIS).unwrap_or(0) / TICK_MILLIS;
-        let start = ticks.min(LAST_TICK).max(self.shifted(first.get()) + SKIP_MIN);
+        // Stay ahead of the clock by what earlier restores skipped. Otherwise, soon after one of them, the minimum would
+        // decide, and it is the same each time that a backup is restored.
+        let skipped = SKIP_MIN * self.shifts.len() as u64;
+        let start = (ticks + skipped).min(LAST_TICK).max(self.shifted(first.get()) + SKIP_MIN);
         IdShift { first, offset: start - first.get() }
     }
 
@@ -96,11 +110,15 @@ mod tests {
         let first = restored(&original, 3, NOW);
         let same_backup_again = restored(&original, 3, NOW + 60_000);
         let with_wrong_clock = restored(&first, 5, 0);
+        let later_backup = restored(&first, 5, NOW + 60_000);
+        let later_backup_again = restored(&first, 5, NOW + 120_000);
         for (before, after, kept) in [
             (&original, &first, 3),
             (&first, &same_backup_again, 3),
             (&first, &with_wrong_clock, 5),
             (&original, &with_wrong_clock, 3),
+            (&first, &later_backup, 5),
+            (&later_backup, &later_backup_again, 5),
         ] {
             for number in (1..=20).map(IncidentNumber::new) {
                 for id in [LongId::Incident(number), LongId::Alert(number, 1), LongId::LogEntry(number, 2)] {

@@ -227,7 +227,7 @@ pub struct Account {
     pub founded_at: Timestamp,
     /// The user who is paged when an escalation reaches no one else.
     pub fallback_user: UserId,
-    /// The number of times that the installation has been restored from a backup.
+    /// Increases with each restore from a backup, and is 0 until the first.
     pub epoch: u32,
     /// The offsets applied to incident IDs, one for each restore, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -1,5 +1,6 @@
 //! Tests of commands and their results.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use uuid::Uuid;
@@ -11,7 +12,7 @@ use crate::command::{
 use crate::decide::decide;
 use crate::decide::input::{Input, Poison};
 use crate::decide::tests::script::change;
-use crate::decide::tests::world::{World, bootstrap, key, level, new_user};
+use crate::decide::tests::world::{World, bootstrap, key, layer, level, new_user};
 use crate::event::routing_key::RoutingKey;
 use crate::event::{DedupKey, EventAction, EventAddress};
 use crate::evolve::{CLOSES_MAX, COMMAND_RESULTS_KEPT_FOR, snapshot};
@@ -303,6 +304,24 @@ fn page_ids_are_not_reused_after_restoring_a_backup_twice() {
     }
     assert_eq!(ids.iter().map(|id| id.n()).collect::<Vec<_>>(), [1, 1, 1]);
     assert!(ids.is_sorted_by(|earlier, later| earlier.epoch() < later.epoch()), "{ids:?}");
+}
+
+#[test]
+fn object_ids_are_not_reused_after_restoring_a_backup_twice() {
+    let mut ids = BTreeSet::new();
+    for restored_after_minutes in [&[][..], &[1], &[2], &[1, 2], &[1, 3]] {
+        let mut world = World::new();
+        let backed_up_at = world.now;
+        for minutes in restored_after_minutes {
+            world.now = backed_up_at.plus(Duration::from_secs(minutes * 60));
+            world.decide(&[Input::Restored]);
+        }
+        let users = [world.user("ann")];
+        for name in ["primary", "backup"] {
+            let id = world.schedule(name, vec![layer(&users, Duration::from_secs(86_400))]);
+            assert!(ids.insert(id), "{name} reused {id} after restores at {restored_after_minutes:?}");
+        }
+    }
 }
 
 #[test]
