@@ -136,8 +136,10 @@ fn commands_without_the_configuration_do_not_fall_back_to_sqlite() {
 
     let read_key = || std::fs::read(rig.data().join("key")).unwrap();
     let key = read_key();
-    for command in ["backup other", "store rotate-key", "restore --replace backup"] {
-        let output = rig.shell(&format!("pd {command} --data data"));
+    for command in
+        ["backup other", "store rotate-key", "restore --replace backup", "serve --listen 127.0.0.1:0"]
+    {
+        let output = rig.shell(&format!("timeout 120 pd {command} --data data"));
         assert_eq!(output.status.code(), Some(1), "{command}");
         assert_contains_all(
             &String::from_utf8_lossy(&output.stderr),

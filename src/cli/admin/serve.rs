@@ -100,7 +100,7 @@ impl InstallationArgs {
 }
 
 pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
-    let installation = args.place.installation(session)?;
+    let installation = args.place.checked_installation(session)?;
     let Installation { mut config, data } = installation.clone();
     config.store.postgres.creates_tables = args.init;
     if let Some(key_file) = &args.key_file {

@@ -83,7 +83,7 @@ impl DataDir {
         read_key(path, has_layout(path)?).map(drop)
     }
 
-    /// Records whether the server uses the default stores, so that offline commands can tell when they were run without
+    /// Records whether the server uses the default stores, so that commands can tell when they were run without
     /// its configuration. Errors are ignored, because a full disk must not stop the server from starting.
     pub(crate) fn record_stores(&self, stores: &Stores) {
         let marker = self.at(NEEDS_CONFIG);
