@@ -80,6 +80,12 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     )?;
     if let Some(replaced) = &summary.replaced {
         session.out.note(&format!("the replaced data is in {}", replaced.display()));
+        let previous_key = replaced.join("key");
+        if tokens.has_wrong_key && previous_key.exists() {
+            session
+                .out
+                .note(&format!("the previous key file may be the right one: {}", previous_key.display()));
+        }
     } else if args.replace {
         session.out.warn("there was no data to replace: if you expected some, check --data and --config");
     }

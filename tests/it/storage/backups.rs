@@ -143,4 +143,8 @@ fn wrong_key_is_reported_by_the_server_its_backup_and_a_restore() {
         &run(&rig, "pd restore --data typo --replace saved"),
         &["key file cannot decrypt", "there was no data to replace"],
     );
+    assert_contains_all(
+        &run(&rig, "pd restore --data typo --replace saved"),
+        &["the previous key file may be the right one", "replaced-"],
+    );
 }
