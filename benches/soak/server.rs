@@ -21,6 +21,8 @@ const MONOTONIC_STEP: Duration = Duration::from_millis(333);
 const PURGE_JOBS: [&str; 4] = ["incidents journal", "notify journal", "doors", "archiving"];
 /// One to finish the round in progress, and a whole one.
 const PURGE_ROUNDS: u64 = 2;
+/// How long the clock is held, in real time, for a job's step that may be waiting for the database.
+const STEP_WAIT: Duration = Duration::from_millis(100);
 /// Number of starts per measurement. The fastest one counts, because a busy machine only ever adds time.
 const STARTS: usize = 5;
 
@@ -28,6 +30,14 @@ pub(crate) struct Server {
     pub(crate) rig: Rig,
     // Declared last, so that the database outlives the server.
     store: Store,
+}
+
+struct PurgeProgress {
+    /// Completed rounds of each of [`PURGE_JOBS`].
+    rounds: [u64; PURGE_JOBS.len()],
+    /// Completed steps of all jobs, which take turns.
+    steps: u64,
+    is_in_round: bool,
 }
 
 impl Server {
@@ -74,23 +84,37 @@ impl Server {
     pub(crate) fn run_purge_jobs(&self) {
         // The server only replaces an intake journal that has been quiet for 30 s.
         self.rig.advance_clock(Duration::from_secs(31));
-        let before = self.purge_rounds();
+        let before = self.purge_progress();
+        let stopwatch = SystemClock::new();
+        let mut steps_at_last_move = before.steps;
+        let mut moved_at = Duration::ZERO;
         self.wait_until("the purge jobs have caught up", || {
             // A job rests ten times as long as its step took, so avoid moving the clock during one.
             if runnable_threads(self.rig.pid()) > 0 {
                 return false;
             }
-            self.rig.advance_monotonic_clock(MONOTONIC_STEP);
-            self.purge_rounds().iter().zip(before).all(|(rounds, before)| *rounds >= before + PURGE_ROUNDS)
+            let progress = self.purge_progress();
+            // A step that waits for the database keeps no thread busy.
+            let may_be_in_step = progress.is_in_round && progress.steps == steps_at_last_move;
+            if !may_be_in_step || stopwatch.monotonic() - moved_at > STEP_WAIT {
+                self.rig.advance_monotonic_clock(MONOTONIC_STEP);
+                steps_at_last_move = progress.steps;
+                moved_at = stopwatch.monotonic();
+            }
+            progress.rounds.iter().zip(before.rounds).all(|(rounds, before)| *rounds >= before + PURGE_ROUNDS)
         });
         self.settle();
     }
 
-    fn purge_rounds(&self) -> [u64; PURGE_JOBS.len()] {
+    fn purge_progress(&self) -> PurgeProgress {
         let status = self.status();
         let jobs = status["jobs"].as_array().unwrap();
-        PURGE_JOBS
-            .map(|name| jobs.iter().find(|job| job["name"] == name).unwrap()["rounds"].as_u64().unwrap())
+        let purge_jobs = PURGE_JOBS.map(|name| jobs.iter().find(|job| job["name"] == name).unwrap());
+        PurgeProgress {
+            rounds: purge_jobs.map(|job| job["rounds"].as_u64().unwrap()),
+            steps: jobs.iter().map(|job| job["steps"].as_u64().unwrap()).sum(),
+            is_in_round: purge_jobs.iter().any(|job| job["next_round_at"].is_null()),
+        }
     }
 
     /// Waits until the server is idle. To the server, work that is in progress when the clock jumps looks like a
