@@ -67,8 +67,11 @@ fn auto_resolve(draft: &mut Draft, number: IncidentNumber) {
     let mut until = draft.state.auto_resolve_time(incident).map_or(recheck_at, |at| at.min(recheck_at));
     // A late timer restarts the timeout. After downtime or a clock jump, the escalation has not had time to run,
     // and resolving the incident would cancel its pages.
-    let is_late = incident.hold.is_none()
-        && incident.auto_resolve_at.is_some_and(|at| draft.now.since(at) > LATE_AFTER);
+    let is_late = match &incident.hold {
+        // The hold's own timer is overdue too, and has yet to page.
+        Some(hold) => hold.until.is_some_and(|end| end <= draft.now),
+        None => incident.auto_resolve_at.is_some_and(|at| draft.now.since(at) > LATE_AFTER),
+    };
     if is_late || incident.has_reached_nobody() || incident.awaits_first_delivery(draft.now) {
         until = until.max(draft.now.plus(timeout));
     }

@@ -1,6 +1,9 @@
 //! Tests that the auto-resolve timeout leaves an incident time to page.
 
+use std::time::Duration;
+
 use crate::decide::tests::script::run;
+use crate::fact::Fact;
 
 #[test]
 fn timeout_counts_from_when_the_incident_starts_paging() {
@@ -15,5 +18,16 @@ fn timeout_counts_from_when_the_incident_starts_paging() {
         let (_, description) = run(&format!("auto-resolve 10m; {scenario}; 5h"));
         let expected = format!("{resolved_at}m: #1 resolved (AutoResolveTimeout)");
         assert_eq!(description.lines().last(), Some(&*expected), "{scenario}\n{description}");
+    }
+}
+
+#[test]
+fn incident_pages_after_downtime_that_outlasts_its_hold_and_timeout() {
+    for scenario in ["auto-pause 15m; 0m trigger db", "window 1m 30m; 2m trigger db"] {
+        let (mut world, _) = run(&format!("auto-resolve 10m; {scenario}"));
+        world.now = world.now.plus(Duration::from_hours(1));
+        let facts = [world.decide(&[]), world.decide(&[])].concat();
+        assert!(facts.iter().any(|fact| matches!(fact, Fact::UserPaged(_))), "{scenario}: {facts:?}");
+        assert!(world.state.incidents.values().all(|incident| incident.is_open()), "{scenario}: {facts:?}");
     }
 }
