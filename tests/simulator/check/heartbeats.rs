@@ -11,7 +11,11 @@ use pd_domain::state::State;
 /// Checks a fact about a heartbeat against the state before the fact is applied.
 pub(super) fn check_fact(state: &State, fact: &Fact) -> Option<String> {
     match fact {
-        Fact::HeartbeatPostponed { id, .. } => Some(format!("heartbeat {id} is postponed without an outage")),
+        Fact::HeartbeatPostponed { id, due_at } => {
+            // This fact also brings a deadline forward, when a clock is set back or two servers' clocks disagree.
+            let is_earlier = state.heartbeats.get(id)?.beat.due_at.is_some_and(|previous| *due_at < previous);
+            (!is_earlier).then(|| format!("heartbeat {id} is postponed without an outage"))
+        }
         Fact::HeartbeatExtended { id, .. } => {
             let heartbeat = state.heartbeats.get(id)?;
             // The deadline includes an offset of up to a tenth of the grace time.
