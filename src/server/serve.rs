@@ -238,7 +238,7 @@ impl Server {
             startup::ensure_installation(handles, &self.data_dir, ids, contexts, &self.url).await?
         };
         let state = Arc::clone(&self.incidents.state.borrow());
-        // Sending continues, because there is no other server to leave the pages to, and some may not need the key.
+        // If only some users are affected, the others are still paged, because there is no other server to do it.
         if !startup::has_matching_keys(&self.data_dir.keyring, &state) {
             let problem = startup::describe_wrong_key(&self.data_dir, &state);
             tracing::error!(problem);

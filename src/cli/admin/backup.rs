@@ -33,6 +33,10 @@ pub(crate) struct Args {
 
 pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let installation = args.place.checked_installation(session)?;
+    let wrong_key = || {
+        let error = offline::check_key(&installation, &installation.data.join("key")).err();
+        error.filter(|error| matches!(error, offline::Error::WrongKey(_)))
+    };
     if args.to.as_os_str() == "-" {
         if std::io::stdout().is_terminal() {
             anyhow::bail!(CliError::usage(
@@ -41,7 +45,8 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             ));
         }
         session.out.restrict_file();
-        offline::write_stream(&installation, &mut std::io::BufWriter::new(std::io::stdout().lock()))?;
+        offline::write_stream(&installation, &mut std::io::BufWriter::new(std::io::stdout().lock()))
+            .map_err(|error| wrong_key().unwrap_or(error))?;
         return Ok(Exit::Ok);
     }
     let read_progress = || offline::backup_progress(&installation, &args.to);
@@ -51,13 +56,13 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     drop(bar);
     // A backup of a database has already been checked. On SQLite, the data is worth keeping even without its key.
     if !installation.config.store.are_shared()
-        && let Err(error @ offline::Error::WrongKey(_)) =
-            offline::check_key(&installation, &installation.data.join("key"))
+        && let Some(error) = wrong_key()
     {
         session.out.warn(&format!("{error}; the backup has the same problem"));
     }
     let now = session.now();
-    session.out.object("backup", &summary, |_| self::backup_summary("wrote", &summary), now)?;
+    let text = format!("{} from {}", backup_summary("wrote", &summary), installation.data.display());
+    session.out.object("backup", &summary, |_| text, now)?;
     Ok(Exit::Ok)
 }
 

@@ -124,7 +124,6 @@ impl Server {
             started_at: env.clock.now(),
             stores: config.store.clone(),
             private_files: data_dir.private(&config.store),
-            keyring: Arc::clone(&data_dir.keyring),
             kind: stores.kind.clone(),
             peers: peers.subscribe(),
             problem: problem.subscribe(),

@@ -14,8 +14,8 @@ use super::Server;
 use super::outage::PeerLinks;
 use crate::Error;
 use crate::stages::Tasks;
-use crate::startup::epoch;
 use crate::startup::format_upgrade::{self, FormatUpgrade};
+use crate::startup::{epoch, is_locked_out};
 use crate::stores::StoreKind;
 
 /// The components that have been built but are not running yet.
@@ -64,7 +64,7 @@ impl Server {
         if matches!(self.stores.kind, StoreKind::Files(_)) {
             // Determine the epoch before anything can be sent, because the messages in a restored backup may have
             // been sent already.
-            self.epoch.send_replace(Some(epoch::epoch(&self.data_dir, &self.env, &self.incidents).await?));
+            self.start_sending(epoch::epoch(&self.data_dir, &self.env, &self.incidents).await?);
         }
         if let Some(outage) = outage.clone() {
             // This task keeps the command intake open, so it must stop when the listener does.
@@ -88,6 +88,24 @@ impl Server {
         self.sends.spawn(self.loops.watch("sending", sending));
         tokio::spawn(self.env.shutdown.clone().run_until_cancelled_owned(updates::run(updates)));
         Ok(())
+    }
+
+    /// Lets the notify stage send, unless the key file is wrong. No address can be decrypted then, so pages wait for a
+    /// restart with the right key instead of failing and using up their escalation policies.
+    fn start_sending(&self, epoch: u32) {
+        let keyring = Arc::clone(&self.data_dir.keyring);
+        if !is_locked_out(&keyring, &self.incidents.state.borrow()) {
+            self.epoch.send_replace(Some(epoch));
+            return;
+        }
+        // If the right key is lost, the operator recreates the users instead.
+        let mut states = self.incidents.state.clone();
+        let sending_epoch = self.epoch.clone();
+        tokio::spawn(self.serving.clone().run_until_cancelled_owned(async move {
+            if states.wait_for(|state| !is_locked_out(&keyring, state)).await.is_ok() {
+                sending_epoch.send_replace(Some(epoch));
+            }
+        }));
     }
 
     async fn open_intake(&self, intake: &FirstIntake, intake_deps: &Deps) -> Result<(), journal::Error> {

@@ -11,7 +11,6 @@ use pd_wire::buffer::Mode;
 use pd_wire::status::Health;
 
 use super::{StatusSources, failing_channels};
-use crate::startup::is_locked_out;
 use crate::stores::clusters::Cluster;
 
 /// How long a failure or backlog must last to count as a problem. Brief failures and backlogs are normal, for
@@ -49,7 +48,7 @@ impl StatusSources {
         evaluate(Observations {
             intake: self.intake_blocker().or_else(|| self.buffer_problem()),
             stopped_stage: self.stopped_stage().or_else(|| self.stuck_stage()),
-            startup: self.startup_blocker().or_else(|| self.wrong_key()),
+            startup: self.startup_blocker(),
             stall: self.stall(),
             delivery: self.delivery_problem(),
         })
@@ -191,13 +190,7 @@ impl StatusSources {
     pub(super) fn permanent_problem(&self) -> Option<String> {
         let is_sending = self.epoch.borrow().is_some();
         let startup_problem = self.problem.borrow().clone().filter(|_| !is_sending);
-        self.stopped_stage().or(startup_problem).or_else(|| self.wrong_key())
-    }
-
-    /// A server on SQLite keeps sending with the wrong key, so its startup does not reveal the problem.
-    fn wrong_key(&self) -> Option<String> {
-        is_locked_out(&self.keyring, &self.incidents.state.borrow())
-            .then(|| "wrong key: the `key` file cannot decrypt any contact method".to_owned())
+        self.stopped_stage().or(startup_problem)
     }
 
     fn stall(&self) -> Option<(String, Duration)> {

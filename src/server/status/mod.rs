@@ -26,7 +26,6 @@ use pd_domain::notification::limits::CLOCK_SKEW_MAX;
 use pd_pipeline::buffer::Buffer;
 use pd_pipeline::drill::plan::InjectedFault;
 use pd_pipeline::incidents::Incidents;
-use pd_pipeline::keyring::Keyring;
 use pd_pipeline::notify::metrics::Metrics;
 use pd_pipeline::notify::stage::Notify;
 use pd_pipeline::pacer::{self, Statuses};
@@ -63,7 +62,6 @@ pub(super) struct StatusSources {
     pub(super) started_at: Timestamp,
     pub(super) stores: Stores,
     pub(super) private_files: PrivateFiles,
-    pub(super) keyring: Arc<Keyring>,
     pub(super) kind: StoreKind,
     pub(super) peers: watch::Receiver<Arc<Vec<ProcessReport>>>,
     /// The reason that this process cannot do all of its work, if any.

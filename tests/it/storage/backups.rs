@@ -128,23 +128,3 @@ fn restore_lists_changed_integrations_and_can_be_undone() {
     rig.up();
     assert_contains_all(&rig.ok(&["integration", "list", "shop"]), &["added"]);
 }
-
-#[test]
-fn wrong_key_is_reported_by_the_server_its_backup_and_a_restore() {
-    let mut rig = Rig::start_alone("");
-    rig.keep_address();
-    assert_eq!(rig.term(), Some(0));
-    std::fs::copy(Rig::start_alone("").data().join("key"), rig.data().join("key")).unwrap();
-    rig.listen().unwrap();
-    assert_contains_all(&run_expecting(&rig, 1, "pd status"), &["not ready", "wrong key", "or a backup"]);
-
-    assert_contains_all(&run(&rig, "pd backup --data data saved"), &["warning: wrong key"]);
-    assert_contains_all(
-        &run(&rig, "pd restore --data typo --replace saved"),
-        &["key file cannot decrypt", "there was no data to replace"],
-    );
-    assert_contains_all(
-        &run(&rig, "pd restore --data typo --replace saved"),
-        &["the previous key file may be the right one", "replaced-"],
-    );
-}

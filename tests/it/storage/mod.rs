@@ -5,3 +5,4 @@ mod crash;
 mod released;
 mod retention;
 mod store_commands;
+mod wrong_key;
