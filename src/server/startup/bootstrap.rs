@@ -33,11 +33,14 @@ pub enum Error {
     Key(#[from] pd_pipeline::keyring::Error),
 }
 
+/// The name under which a first start keeps the context that it replaces.
+const REPLACED_CONTEXT: &str = "local-replaced";
+
 /// The result of a first start.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum BootstrapResult {
     /// A CLI context was saved under `name`.
-    InContext { name: String, is_current: bool },
+    InContext { name: String, is_current: bool, has_replaced: bool },
     /// No context was saved, because the server's OS user has no writable home directory.
     WithoutContext,
 }
@@ -45,13 +48,18 @@ pub(crate) enum BootstrapResult {
 impl BootstrapResult {
     /// Returns the message to print to the terminal.
     pub(crate) fn hint(&self) -> String {
-        let Self::InContext { name, is_current } = self else {
+        let Self::InContext { name, is_current, has_replaced } = self else {
             return "first start: created a user and a service\nto set up your team, run `sudo pd setup` on this \
                  machine; to create only a token, run `pd admin token`"
                 .to_owned();
         };
-        let summary =
+        let mut summary =
             format!("first start: created a user, a service and a token, and saved them as context `{name}`");
+        if *has_replaced {
+            summary += &format!(
+                "\nthe previous `{name}` is now `{REPLACED_CONTEXT}`; if you expected existing data, check --config and --data"
+            );
+        }
         if *is_current {
             return format!("{summary}\ntry it in another terminal: pd trigger \"hello\"");
         }
@@ -109,8 +117,9 @@ pub(crate) async fn create_installation(
     };
     let result = commands.submit(Actor::SERVER, None, Operation::Bootstrap(Box::new(bootstrap))).await?;
     match (result, written) {
-        (CommandResult::Done(_), Some(WrittenContext { name, after, before: _ })) => {
-            Ok(BootstrapResult::InContext { is_current: after.current() == Some(name.as_str()), name })
+        (CommandResult::Done(_), Some(WrittenContext { name, after, before })) => {
+            let is_current = after.current() == Some(name.as_str());
+            Ok(BootstrapResult::InContext { is_current, has_replaced: before.get(&name).is_ok(), name })
         }
         (CommandResult::Done(_), None) => {
             // The token was not saved anywhere, so nobody can use it. Revoke it, so that it is not counted as a
@@ -161,9 +170,12 @@ fn local_time_zone() -> String {
 /// right after submitting its command. Our token is therefore invalid, and the previous context may hold the valid
 /// token.
 fn restore_context(contexts: &mut Contexts, name: &str, before: &Contexts) -> Result<(), Error> {
-    match before.get(name) {
-        Ok(context) => contexts.add(context.clone(), true)?,
-        Err(_) => contexts.remove(name)?,
+    for name in [name, REPLACED_CONTEXT] {
+        if let Ok(context) = before.get(name) {
+            contexts.add(context.clone(), true)?;
+        } else if contexts.get(name).is_ok() {
+            contexts.remove(name)?;
+        }
     }
     if let Some(current) = before.current() {
         contexts.set_current(current)?;
@@ -181,11 +193,15 @@ fn write_context(
 ) -> Result<String, contexts::Error> {
     let mut name = "local".to_owned();
     for n in 2.. {
-        // A context with this server's own URL is left over from a deleted installation, so it can be replaced.
         match contexts.get(&name) {
             Ok(context) if !context.urls.contains(url) => name = format!("local-{n}"),
             Ok(_) | Err(_) => break,
         }
+    }
+    // A context with this server's own URL is usually left over from a deleted installation. Keep a copy, because it
+    // still holds a valid token if the server was started on the wrong data directory.
+    if let Ok(previous) = contexts.get(&name) {
+        contexts.add(Context { name: REPLACED_CONTEXT.to_owned(), ..previous.clone() }, true)?;
     }
     let context = Context {
         name: name.clone(),

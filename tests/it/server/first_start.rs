@@ -32,6 +32,22 @@ fn check_warns_until_last_resort_user_is_chosen() {
 }
 
 #[test]
+fn start_on_the_wrong_data_directory_keeps_the_saved_token() {
+    let mut rig = Rig::start_alone("");
+    let data = rig.data().to_owned();
+    rig.keep_address();
+    assert_eq!(rig.term(), Some(0));
+    rig.set_data_dir(&rig.home().join("mistyped"));
+    rig.up();
+    assert_contains_all(&rig.output(), &["the previous `local` is now `local-replaced`", "--config"]);
+
+    assert_eq!(rig.term(), Some(0));
+    rig.set_data_dir(&data);
+    rig.listen().unwrap();
+    assert_contains_all(&run(&rig, "pd user list --context local-replaced"), &["ann"]);
+}
+
+#[test]
 fn feed_and_heartbeat_urls_use_public_url() {
     let rig = Rig::start_with("public_url = \"https://example.com/pd\"");
     let output =
