@@ -21,6 +21,8 @@ const MONOTONIC_STEP: Duration = Duration::from_millis(333);
 const PURGE_JOBS: [&str; 4] = ["incidents journal", "notify journal", "doors", "archiving"];
 /// One to finish the round in progress, and a whole one.
 const PURGE_ROUNDS: u64 = 2;
+/// Each step of a job costs up to [`STEP_WAIT`] for every move of the clock, and a storm leaves hundreds of steps.
+const PURGE_TIMEOUT: Duration = Duration::from_mins(20);
 /// How long the clock is held, in real time, for a job's step that may be waiting for the database.
 const STEP_WAIT: Duration = Duration::from_millis(100);
 /// Number of starts per measurement. The fastest one counts, because a busy machine only ever adds time.
@@ -88,7 +90,7 @@ impl Server {
         let stopwatch = SystemClock::new();
         let mut steps_at_last_move = before.steps;
         let mut moved_at = Duration::ZERO;
-        self.wait_until("the purge jobs have caught up", || {
+        let has_caught_up = poll_quickly(PURGE_TIMEOUT, || {
             // A job rests ten times as long as its step took, so avoid moving the clock during one.
             if runnable_threads(self.rig.pid()) > 0 {
                 return false;
@@ -103,6 +105,7 @@ impl Server {
             }
             progress.rounds.iter().zip(before.rounds).all(|(rounds, before)| *rounds >= before + PURGE_ROUNDS)
         });
+        assert!(has_caught_up, "the purge jobs did not catch up: {:#}", self.status()["jobs"]);
         self.settle();
     }
 
