@@ -70,7 +70,10 @@ fn auto_resolve(draft: &mut Draft, number: IncidentNumber) {
     let is_late = match &incident.hold {
         // The hold's own timer is overdue too, and has yet to page.
         Some(hold) => hold.until.is_some_and(|end| end <= draft.now),
-        None => incident.auto_resolve_at.is_some_and(|at| draft.now.since(at) > LATE_AFTER),
+        // Even after a short outage, an overdue escalation may have only just paged.
+        None => incident
+            .auto_resolve_at
+            .is_some_and(|due| draft.now.since(due) > LATE_AFTER || incident.last_tried_at() > due),
     };
     if is_late || incident.has_reached_nobody() || incident.awaits_first_delivery(draft.now) {
         until = until.max(draft.now.plus(timeout));

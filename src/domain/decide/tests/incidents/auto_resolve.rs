@@ -22,10 +22,16 @@ fn timeout_counts_from_when_the_incident_starts_paging() {
 }
 
 #[test]
-fn incident_pages_after_downtime_that_outlasts_its_hold_and_timeout() {
-    for scenario in ["auto-pause 15m; 0m trigger db", "window 1m 30m; 2m trigger db"] {
+fn pages_that_fell_due_during_downtime_are_not_canceled_by_the_timeout() {
+    let just_past_timeout = Duration::from_secs(10 * 60 + 5);
+    for (scenario, downtime) in [
+        ("auto-pause 15m; 0m trigger db", Duration::from_hours(1)),
+        ("window 1m 30m; 2m trigger db", Duration::from_hours(1)),
+        ("policy ann 5m / bob 5m; 0m trigger db", just_past_timeout),
+        ("ack-timeout 5m; 0m trigger db; 0m ann ack 1", just_past_timeout),
+    ] {
         let (mut world, _) = run(&format!("auto-resolve 10m; {scenario}"));
-        world.now = world.now.plus(Duration::from_hours(1));
+        world.now = world.now.plus(downtime);
         let facts = [world.decide(&[]), world.decide(&[])].concat();
         assert!(facts.iter().any(|fact| matches!(fact, Fact::UserPaged(_))), "{scenario}: {facts:?}");
         assert!(world.state.incidents.values().all(|incident| incident.is_open()), "{scenario}: {facts:?}");
