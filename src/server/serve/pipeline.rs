@@ -93,19 +93,11 @@ impl Server {
     /// Lets the notify stage send, unless the key file is wrong. No address can be decrypted then, so pages wait for a
     /// restart with the right key instead of failing and using up their escalation policies.
     fn start_sending(&self, epoch: u32) {
-        let keyring = Arc::clone(&self.data_dir.keyring);
-        if !is_locked_out(&keyring, &self.incidents.state.borrow()) {
+        if is_locked_out(&self.data_dir.keyring, &self.incidents.state.borrow()) {
+            self.key_guard.mark_wrong();
+        } else {
             self.epoch.send_replace(Some(epoch));
-            return;
         }
-        // If the right key is lost, the operator recreates the users instead.
-        let mut states = self.incidents.state.clone();
-        let sending_epoch = self.epoch.clone();
-        tokio::spawn(self.serving.clone().run_until_cancelled_owned(async move {
-            if states.wait_for(|state| !is_locked_out(&keyring, state)).await.is_ok() {
-                sending_epoch.send_replace(Some(epoch));
-            }
-        }));
     }
 
     async fn open_intake(&self, intake: &FirstIntake, intake_deps: &Deps) -> Result<(), journal::Error> {

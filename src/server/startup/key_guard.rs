@@ -1,11 +1,12 @@
-//! Limits the damage that a server with the wrong key file can do to a shared installation.
+//! Limits the damage that a server with the wrong key file can do.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use pd_domain::command::Operation;
 
-pub(crate) const REASON: &str = "this server has the wrong key file; try again, or use another server";
+pub(crate) const REASON: &str =
+    "this server has the wrong key file; use another server, or restore the key and restart";
 
 /// Path prefixes of requests that carry a signed link or code. A server with the wrong key would reject these
 /// signatures as invalid.
@@ -26,8 +27,8 @@ impl KeyGuard {
         self.is_wrong.load(Ordering::Relaxed) && SIGNED_PATHS.iter().any(|prefix| path.starts_with(prefix))
     }
 
-    /// Whether `operation` must be rejected because it could encrypt data with the wrong key. No other server could
-    /// read such data. Incident response and cleanup operations encrypt nothing, so they are always allowed.
+    /// Whether `operation` must be rejected because it could encrypt data with the wrong key. The right key could not
+    /// decrypt such data. Incident response and cleanup operations encrypt nothing, so they are always allowed.
     pub(crate) fn blocks(&self, operation: &Operation) -> bool {
         let is_safe = matches!(
             operation,

@@ -55,13 +55,13 @@ fn escalation_is_delivered_once_the_right_key_is_back() {
 }
 
 #[test]
-fn users_created_after_losing_the_key_are_paged() {
+fn changes_that_need_the_key_are_rejected() {
     let mut rig = Rig::start_alone(ALLOW_WEBHOOKS);
     restart_with_key(&mut rig, WRONG_KEY);
-    let bob = add_user(&rig, "bob");
-    run(&rig, "pd policy create ops bob; pd service create shop --policy ops");
-    run(&rig, "pd trigger 'checkout is down' --service shop");
-    wait_for_page(&rig, &bob, "checkout is down");
+    for command in ["pd webhook create http://127.0.0.1:1", "pd user test me"] {
+        let output = run_expecting(&rig, 6, command);
+        assert_contains_all(&output, &["wrong key", "restore the key"]);
+    }
 }
 
 #[test]
