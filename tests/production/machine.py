@@ -132,7 +132,8 @@ class Load:
 
         def are_all_there():
             # By id: an incident that opens meanwhile shifts the pages of the list.
-            titles[:] = {found["id"]: found["title"] for found in json.loads(sh("pd list --limit 10000 -o json"))}.values()
+            incidents = json.loads(sh("pd list --limit 10000 -o json 2> notes"))
+            titles[:] = {found["id"]: found["title"] for found in incidents}.values()
             return all(key in titles for key, _ in self.accepted)
 
         wait("every accepted event has its incident", are_all_there)
