@@ -208,9 +208,16 @@ impl Alert {
             for due in offsets.map(|offset| began + seconds(offset)) {
                 let on_time =
                     received.extract_if(.., |page| (due - EARLY_MAX..=due + DELAY_MAX).contains(&page.at));
-                // A takeover may repeat a webhook with its ID, but reconnecting must not.
-                let sender = |page: &SentPage| self.outage.is_partitioned.then_some(page.machine);
-                let count = on_time.map(|page| (page.id, sender(page))).collect::<BTreeSet<_>>().len();
+                // A takeover or a merge may repeat a webhook with the ID that its receiver knows, but the end of a
+                // partition must not.
+                let identity = |page: &SentPage| {
+                    if self.outage.is_partitioned {
+                        (page.id, Some(page.machine))
+                    } else {
+                        (page.public_id, None)
+                    }
+                };
+                let count = on_time.map(identity).collect::<BTreeSet<_>>().len();
                 if count > copies_max || (count == 0 && self.run.elapsed() > due + DELAY_MAX) {
                     self.fail(format!("{user} got {count} pages for the level that was due at {due:?}"));
                 }

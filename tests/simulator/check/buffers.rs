@@ -55,6 +55,8 @@ pub(crate) struct BufferChecks {
 #[derive(Clone)]
 pub(crate) struct SentPage {
     pub(crate) id: NotificationId,
+    /// The ID that the receiver sees, which stays the same when a merge renumbers the page.
+    pub(crate) public_id: NotificationId,
     pub(crate) number: IncidentNumber,
     pub(crate) machine: usize,
     pub(crate) at: Duration,
@@ -180,6 +182,7 @@ impl Checker {
             return;
         }
         let (id, at) = (id_of(message), self.now);
+        let public_id = message.original_id.unwrap_or(id);
         self.buffers.last_activity = at;
         self.tally.outage_pages += u64::from(id.page().is_local());
         for incident in
@@ -188,9 +191,10 @@ impl Checker {
             let (number, to) = (incident.number, message.to.name.to_string());
             let key = incident.key().map(ToString::to_string).unwrap_or_default();
             trace.log(machine_name(machine), id, || {
-                format!("pages {to} by {channel:?} about #{number} {key} ({id})")
+                format!("pages {to} by {channel:?} about #{number} {key} ({public_id})")
             });
-            let page = SentPage { id, number, machine, at, channel, user: message.to.recipient.user(), to };
+            let user = message.to.recipient.user();
+            let page = SentPage { id, public_id, number, machine, at, channel, user, to };
             self.buffers.pages.entry(key).or_default().push(page);
             let earlier = self.buffers.titles.insert(number, Arc::clone(&incident.title));
             if let Some(earlier) =
