@@ -62,6 +62,7 @@ fn wrong_encryption_key_and_crashed_peer_are_both_reported() {
     second.listen().unwrap();
 
     assert_unhealthy(&second, &watchers[1], "wrong key");
+    assert_contains_all(&second.output(), &["was missing, and the new one cannot decrypt"]);
     assert!(watchers[1].requests().is_empty());
     assert_eq!(second.get("/health?check=intake").status, 200);
     for command in [["store", "check"], ["store", "rotate-key"], ["backup", "backup"]] {

@@ -33,10 +33,6 @@ pub(crate) struct Args {
 
 pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let installation = args.place.checked_installation(session)?;
-    let wrong_key = || {
-        let error = offline::check_key(&installation, &installation.data.join("key")).err();
-        error.filter(|error| matches!(error, offline::Error::WrongKey(_)))
-    };
     if args.to.as_os_str() == "-" {
         if std::io::stdout().is_terminal() {
             anyhow::bail!(CliError::usage(
@@ -45,8 +41,7 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             ));
         }
         session.out.restrict_file();
-        offline::write_stream(&installation, &mut std::io::BufWriter::new(std::io::stdout().lock()))
-            .map_err(|error| wrong_key().unwrap_or(error))?;
+        offline::write_stream(&installation, &mut std::io::BufWriter::new(std::io::stdout().lock()))?;
         return Ok(Exit::Ok);
     }
     let read_progress = || offline::backup_progress(&installation, &args.to);
@@ -56,7 +51,8 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     drop(bar);
     // A backup of a database has already been checked. On SQLite, the data is worth keeping even without its key.
     if !installation.config.store.are_shared()
-        && let Some(error) = wrong_key()
+        && let Err(error @ offline::Error::WrongKey(_)) =
+            offline::check_key(&installation, &installation.data.join("key"))
     {
         session.out.warn(&format!("{error}; the backup has the same problem"));
     }

@@ -89,7 +89,7 @@ pub(crate) fn checked_backup(installation: &Installation, to: &Path) -> Result<M
         return Err(Error::NotEnoughSpace { path: parent.to_owned(), free, needed });
     }
     backup(installation, to)?;
-    verify::verify(to).inspect_err(|_| drop(std::fs::remove_dir_all(to)))
+    verify::verify(to, &installation.data.join("key")).inspect_err(|_| drop(std::fs::remove_dir_all(to)))
 }
 
 pub(super) fn copy_all(installation: &Installation, to: &Path) -> Result<Summary, Error> {

@@ -7,6 +7,8 @@ use std::time::Duration;
 use pd_pipeline::stage;
 use pd_store::{cassandra, journal, postgres, shared};
 
+const KEY_HINT: &str = "use the `key` file from a working server or from a backup";
+
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("cannot use {}: {reason}", path.display())]
@@ -168,7 +170,12 @@ impl Error {
             Self::NotSetAside(_) | Self::NodeDown(_) => {
                 "restore into a new schema or keyspace: set it in [store], then run `pd store init`"
             }
-            Self::WrongKey(_) => "use the `key` file from a working server or from a backup",
+            Self::WrongKey(_) => KEY_HINT,
+            Self::File { path, reason }
+                if path.ends_with("key") && reason.kind() == io::ErrorKind::NotFound =>
+            {
+                KEY_HINT
+            }
             Self::KeyUnverified(_) => "try again when the store is reachable",
             Self::File { .. }
             | Self::TokenRejected(_)

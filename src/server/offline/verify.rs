@@ -14,7 +14,8 @@ use super::{Error, recover};
 use crate::startup::has_matching_keys;
 
 /// Checks a backup's files, loads both stages from it, and checks that its key decrypts the user data.
-pub(super) fn verify(backup: &Path) -> Result<Manifest, Error> {
+/// `original_key` is the file that the backup's key was copied from.
+pub(super) fn verify(backup: &Path, original_key: &Path) -> Result<Manifest, Error> {
     let invalid = |reason: String| Error::NotABackup { path: backup.to_owned(), reason };
     let manifest = Manifest::verify(backup)?;
     let mut journals = Vec::new();
@@ -33,7 +34,7 @@ pub(super) fn verify(backup: &Path) -> Result<Manifest, Error> {
     }
     let state = block_on(async { Ok(Incidents::load(&*journals.incidents).await?) })?.state;
     if !has_matching_keys(&Keyring::load(&backup.join("key"))?, &state) {
-        return Err(invalid("the backup's key file cannot decrypt the user data".to_owned()));
+        return Err(Error::WrongKey(original_key.to_owned()));
     }
     // Remove the WAL files. SQLite creates them even for a reader, but only a writer removes them.
     for file in &manifest.files {

@@ -48,6 +48,8 @@ pub(crate) struct DataDir {
     /// The node name, from the configuration or generated on first start.
     pub(crate) node: String,
     pub(crate) keyring: Arc<Keyring>,
+    /// Whether this start created the key file.
+    pub(crate) has_new_key: bool,
     _lock: Lockfile,
 }
 
@@ -65,6 +67,7 @@ impl DataDir {
         if !has_layout {
             write(&at("layout"), &LAYOUT.to_string())?;
         }
+        let has_new_key = keyring.is_none();
         let keyring = keyring.map_or_else(|| Keyring::create(&at("key"), ids), Ok)?;
         let node = match (node, read(&at("node"))?) {
             (Some(configured), _) => configured.to_owned(),
@@ -75,7 +78,7 @@ impl DataDir {
                 name
             }
         };
-        Ok(Self { path: path.to_owned(), node, keyring: Arc::new(keyring), _lock: lock })
+        Ok(Self { path: path.to_owned(), node, keyring: Arc::new(keyring), has_new_key, _lock: lock })
     }
 
     /// Checks that the directory's layout and key file are usable, without locking or changing anything.

@@ -24,7 +24,11 @@ impl KeyGuard {
     }
 
     pub(crate) fn blocks_path(&self, path: &str) -> bool {
-        self.is_wrong.load(Ordering::Relaxed) && SIGNED_PATHS.iter().any(|prefix| path.starts_with(prefix))
+        if !self.is_wrong.load(Ordering::Relaxed) {
+            return false;
+        }
+        // An export or a plan would have error texts in place of addresses, and of references to users.
+        path.ends_with("/configuration") || SIGNED_PATHS.iter().any(|prefix| path.starts_with(prefix))
     }
 
     /// Whether `operation` must be rejected because it could encrypt data with the wrong key. The right key could not

@@ -185,9 +185,10 @@ pub(crate) fn is_locked_out(keyring: &keyring::Keyring, state: &State) -> bool {
 
 pub(crate) fn describe_wrong_key(data_dir: &DataDir, state: &State) -> String {
     let key = data_dir.at("key");
+    let origin = if data_dir.has_new_key { " was missing, and the new one" } else { "" };
     let mut problem = format!(
-        "wrong key: {} cannot decrypt this installation's contact methods. Copy the `key` file from a working \
-             server or a backup, and restart",
+        "wrong key: {}{origin} cannot decrypt this installation's contact methods. Copy the `key` file from a \
+         working server or a backup, and restart",
         key.display()
     );
     let unreadable: Vec<_> =

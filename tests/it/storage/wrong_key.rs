@@ -55,13 +55,20 @@ fn escalation_is_delivered_once_the_right_key_is_back() {
 }
 
 #[test]
-fn changes_that_need_the_key_are_rejected() {
+fn commands_that_need_the_key_are_rejected() {
     let mut rig = Rig::start_alone(ALLOW_WEBHOOKS);
     restart_with_key(&mut rig, WRONG_KEY);
-    for command in ["pd webhook create http://127.0.0.1:1", "pd user test me"] {
+    for command in ["pd webhook create http://127.0.0.1:1", "pd user test me", "pd export"] {
         let output = run_expecting(&rig, 6, command);
         assert_contains_all(&output, &["wrong key", "restore the key"]);
     }
+}
+
+#[test]
+fn backup_without_a_key_says_where_to_find_one() {
+    let rig = Rig::start_alone("");
+    std::fs::remove_file(rig.data().join("key")).unwrap();
+    assert_contains_all(&run_expecting(&rig, 1, "pd backup --data data saved"), &["from a working server"]);
 }
 
 #[test]
