@@ -73,6 +73,7 @@ pub struct Client {
     http: reqwest::Client,
     target: Target,
     timeouts: Timeouts,
+    chosen_retry: Option<Duration>,
     clock: SharedClock,
     ids: SharedIds,
     saved: Option<Arc<SavedResponses>>,
@@ -122,6 +123,7 @@ impl Client {
             timeouts,
             clock,
             ids,
+            chosen_retry: None,
             saved: None,
             grafana_url: None,
             warnings: Arc::default(),
@@ -138,6 +140,17 @@ impl Client {
 
     pub fn with_timeouts(&self, timeouts: Timeouts) -> Self {
         Self { timeouts, ..self.clone() }
+    }
+
+    /// Records the time limit for retries that the user has chosen, if any.
+    pub fn with_chosen_retry(self, chosen_retry: Option<Duration>) -> Self {
+        Self { chosen_retry, ..self }
+    }
+
+    /// Returns a client for a request that can take as long as `timeout`. It is retried for as long, unless the user
+    /// has chosen a limit.
+    pub fn for_slow_request(&self, timeout: Duration) -> Self {
+        self.with_timeouts(Timeouts { attempt: timeout, total: self.chosen_retry.unwrap_or(timeout) })
     }
 
     /// Makes the client serve requests from `saved` when possible. Every new response is added to `saved`. Use this

@@ -359,8 +359,7 @@ impl Session {
 
     fn new_client(&self, target: Target, retry: Duration) -> anyhow::Result<Client> {
         let timeouts = Timeouts { attempt: self.global.timeout, total: self.global.retry.unwrap_or(retry) };
-        Ok(Client::new(target, timeouts, self.clock.clone(), self.ids.clone())?
-            .reporting_to(Arc::clone(&self.warnings)))
+        Ok(self.client_with(target, timeouts)?.with_chosen_retry(self.global.retry))
     }
 
     pub fn spool(&self) -> anyhow::Result<Spool> {

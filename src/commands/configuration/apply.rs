@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use pd_base::kind::Kind;
 use pd_base::text::count_of;
-use pd_client::{Client, Timeouts};
+use pd_client::Client;
 use pd_wire::configuration::{Apply, Configuration, Plan};
 use pd_wire::endpoint::Endpoint;
 use pd_wire::endpoints::{APPLY, APPLY_ON_CALL, APPLY_TEAM, APPLY_WITHOUT_USERS};
@@ -328,8 +328,7 @@ pub async fn submit(
     if files.is_source_of_truth {
         request = request.with(param::FROM_FILE, true);
     }
-    let slow_client = client.with_timeouts(Timeouts { attempt: APPLY_TIMEOUT, total: APPLY_TIMEOUT });
-    match slow_client.call(&request).await {
+    match client.for_slow_request(APPLY_TIMEOUT).call(&request).await {
         Ok(response) => Ok(response.json::<One<Plan>>()?.0),
         Err(pd_client::Error::Rejected { status: 400, errors, .. }) if !errors.is_empty() => {
             let messages: Vec<String> = errors.iter().map(|error| files.locate(error)).collect();

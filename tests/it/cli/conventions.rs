@@ -180,6 +180,15 @@ async fn help_covers_topics_and_commands() {
 /// Covers every exit code in `pd help exit-codes` except those for spooled events and Ctrl-C, which have their own
 /// tests.
 #[tokio::test]
+async fn apply_retries_only_as_long_as_asked() {
+    let fake = MockServer::start().await;
+    fake.fail(2, 503);
+    let file = "[[teams]]\nname = 'payments'\n";
+    let result = Machine::with(&fake).pd_with_stdin("apply -f - --retry 0s", file).await;
+    assert_eq!((result.code, fake.requests().len()), (6, 1), "{}", result.stderr);
+}
+
+#[tokio::test]
 async fn exit_codes_are_as_documented() {
     let fake = MockServer::start().await;
     let machine = Machine::with(&fake);
