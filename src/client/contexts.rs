@@ -30,6 +30,9 @@ pub use super::token::{Prompting, TokenSource};
 use pd_base::config::{self, Reader, Section};
 use pd_base::{address, encoding};
 
+/// The name under which a server's first start keeps the context that it replaces.
+pub const REPLACED_CONTEXT: &str = "local-replaced";
+
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]

@@ -91,6 +91,12 @@ impl Error {
         matches!(self, Self::Auth { is_denied: true, .. })
     }
 
+    /// Whether the server does not know an event's routing key.
+    pub fn is_unknown_routing_key(&self) -> bool {
+        let Self::Rejected { errors, .. } = self else { return false };
+        errors.iter().any(|text| text.starts_with("Invalid routing key"))
+    }
+
     /// Returns how long the server asked the client to wait before retrying, or zero if it did not ask.
     pub fn requested_pause(&self) -> Duration {
         match self {

@@ -244,9 +244,7 @@ fn client_error(error: &pd_client::Error) -> (Exit, Option<String>) {
             Exit::Failed,
             Some("set PD_FROM, or `from` in the context, to a user's email address".to_owned()),
         ),
-        Error::Rejected { errors, .. }
-            if errors.iter().any(|text| text.starts_with("Invalid routing key")) =>
-        {
+        Error::Rejected { .. } if error.is_unknown_routing_key() => {
             (Exit::Failed, Some(ROUTING_KEY_HINT.to_owned()))
         }
         Error::Rejected { .. } => (Exit::Failed, None),

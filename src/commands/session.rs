@@ -1,5 +1,7 @@
 //! The environment that a command runs in: global options, output, clock and API clients.
 
+mod spooling;
+
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -11,15 +13,12 @@ use pd_base::clock::{SharedClock, SystemClock};
 use pd_base::config::BaseDirs;
 use pd_base::encoding;
 use pd_base::ids::{SharedIds, SystemIds};
-use pd_base::text::count_of;
 use pd_base::time::Timestamp;
-use pd_client::contexts::{self, Context, Contexts, Prompting, TokenSource};
-use pd_client::spool::{self, Entry, FlushResult, Spool};
+use pd_client::contexts::{self, Context, Contexts, Prompting, REPLACED_CONTEXT, TokenSource};
 use pd_client::token::readable_by_others;
 use pd_client::{Client, Secret, ServerKind, Target, Timeouts, Typed};
 use pd_wire::rest::incident::Incident;
 use rustix::fs::Mode;
-use serde_json::Value;
 use url::Url;
 
 use super::error::{Classifier, CliError, Exit, report_with};
@@ -135,9 +134,30 @@ impl Session {
             return CliError::auth("you are not signed in", hint).print(&mut self.out);
         }
         let Some(report) = report_with(error, self.classifier) else { return Exit::Ok };
-        let report = report.reword(&self.global.command_path, self.out.is_text());
+        let mut report = report.reword(&self.global.command_path, self.out.is_text());
+        if self.may_need_replaced_context(error) {
+            let fix = format!(
+                "if this server was once started on other data, try `pd context use {REPLACED_CONTEXT}`"
+            );
+            report.hint = Some(report.hint.map_or(fix.clone(), |hint| format!("{hint}; {fix}")));
+        }
         self.out.error(report.exit.name(), report.exit.code(), &report.message, report.hint.as_deref());
         report.exit
+    }
+
+    /// Whether the server rejected the credentials of a context that a first start has overwritten.
+    fn may_need_replaced_context(&self, error: &anyhow::Error) -> bool {
+        let is_bad_credential = error.downcast_ref().is_some_and(|error: &pd_client::Error| {
+            matches!(error, pd_client::Error::Auth { is_denied: false, .. }) || error.is_unknown_routing_key()
+        });
+        let has_replacement = || -> anyhow::Result<bool> {
+            let contexts = Contexts::load(&self.contexts_file()?)?;
+            let (selected, replaced) = (self.selected_context(&contexts)?, contexts.get(REPLACED_CONTEXT)?);
+            Ok(selected.name != replaced.name && selected.urls == replaced.urls)
+        };
+        is_bad_credential
+            && self.explicit_target().is_ok_and(|(_, urls)| urls.is_empty())
+            && has_replacement().unwrap_or(false)
     }
 
     /// Prints a list. If the list is empty, text output shows a message instead.
@@ -337,7 +357,8 @@ impl Session {
         let target = self.target()?;
         self.is_signed_out = target.token.is_none() && !target.is_pagerduty();
         let client = self.new_client(target, RETRY)?;
-        if !self.flush(&client).await {
+        let flushed = self.flush(&client).await;
+        if !flushed.can_send() || flushed.retried_later > 0 {
             // Start a background sender for the remaining events. An earlier sender may no longer be running, for
             // example after a reboot.
             crate::client::spool::retry::start(self);
@@ -360,69 +381,6 @@ impl Session {
     fn new_client(&self, target: Target, retry: Duration) -> anyhow::Result<Client> {
         let timeouts = Timeouts { attempt: self.global.timeout, total: self.global.retry.unwrap_or(retry) };
         Ok(self.client_with(target, timeouts)?.with_chosen_retry(self.global.retry))
-    }
-
-    pub fn spool(&self) -> anyhow::Result<Spool> {
-        Ok(Spool::at(self.directories()?.state.join("spool")))
-    }
-
-    /// Acquires the lock for modifying the spool, or returns `None` if another process holds it.
-    pub(super) async fn lock_spool(&self, spool: &Spool) -> anyhow::Result<Option<spool::Lock>> {
-        Ok(spool.lock_sending(Duration::from_secs(5), &*self.clock).await?)
-    }
-
-    /// Spools an event. `id` must be the ID that was used for the failed attempt to send the event.
-    pub(super) async fn spool_event(&self, client: &Client, event: Value, id: &str) -> anyhow::Result<()> {
-        let entry = Entry {
-            format: Entry::FORMAT,
-            context: client.target().context.clone(),
-            urls: client.target().urls.iter().map(ToString::to_string).collect(),
-            spooled_at: self.now(),
-            event,
-            rejected: None,
-        };
-        self.spool()?.add(&entry, id, &*self.clock).await.context("cannot spool the event")?;
-        Ok(())
-    }
-
-    /// Sends the events that are spooled for this server and reports the result. Returns whether a new event can
-    /// now be sent without overtaking a spooled event.
-    ///
-    /// A broken spool only causes a warning, because the command must still work.
-    pub(super) async fn flush(&mut self, client: &Client) -> bool {
-        let lock_timeout = Duration::from_millis(500);
-        let flushed = match self.spool() {
-            Ok(spool) => spool::flush(&spool, client, false, lock_timeout).await,
-            Err(_) => return true,
-        };
-        match flushed {
-            Ok(flushed) => {
-                self.report_flushed(&flushed);
-                flushed.can_send()
-            }
-            Err(error) => {
-                self.out.warn(&format!("cannot send queued events: {error}"));
-                true
-            }
-        }
-    }
-
-    pub(super) fn report_flushed(&mut self, flushed: &FlushResult) {
-        if flushed.sent > 0 {
-            self.out.note(&format!("sent {} from the spool", count_of(flushed.sent, "event")));
-        }
-        for (name, reason) in &flushed.rejected {
-            let name = super::output::escape(name);
-            let reason = super::output::escape(reason);
-            self.out.warn(&format!("the server rejected a queued event: {name}: {reason}"));
-        }
-        if flushed.stale > 0 {
-            let events = count_of(flushed.stale, "event");
-            self.out.warn(&format!(
-                "the spool contains {events} older than a day; send with `pd spool flush --stale`, or \
-                 discard with `pd spool drop --all`"
-            ));
-        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! Sends spooled events, in order.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::{Entry, Error, Spool};
@@ -12,7 +13,9 @@ pub struct FlushResult {
     /// The events that were set aside, each with the reason. A rejected event is identified by its dedup key, and
     /// an unreadable file by its name.
     pub rejected: Vec<(String, String)>,
-    /// Number of events that are too old to be sent automatically.
+    /// Number of rejected events that will be tried again, including those that were rejected earlier.
+    pub retried_later: usize,
+    /// Number of queued events that are too old to be sent automatically.
     pub stale: usize,
     /// Number of events for other servers.
     pub other_servers: usize,
@@ -22,6 +25,8 @@ pub struct FlushResult {
     pub error: Option<crate::Error>,
     /// Whether another process is sending events.
     pub busy: bool,
+    /// The destinations that the server does not know. Retrying one event per destination is enough to find out.
+    unknown_destinations: BTreeSet<String>,
 }
 
 impl FlushResult {
@@ -44,14 +49,14 @@ pub async fn flush(
     lock_timeout: Duration,
 ) -> Result<FlushResult, Error> {
     let mut result = FlushResult::default();
-    if spool.waiting()?.is_empty() {
+    if spool.unsent()?.is_empty() {
         return Ok(result);
     }
     let Some(_lock) = spool.lock_sending(lock_timeout, &**client.clock()).await? else {
         return Ok(FlushResult { busy: true, ..result });
     };
     let urls: Vec<_> = client.target().urls.iter().map(ToString::to_string).collect();
-    for file in spool.list()? {
+    for file in spool.unsent()? {
         let entry = match file.entry {
             Ok(entry) => entry,
             Err(reason) => {
@@ -60,12 +65,16 @@ pub async fn flush(
                 continue;
             }
         };
+        let is_destination_unknown =
+            entry.destination().is_some_and(|destination| result.unknown_destinations.contains(destination));
         if !entry.is_for(&urls) {
             result.other_servers += 1;
         } else if entry.is_stale(client.clock().now()) && !include_stale {
-            result.stale += 1;
+            result.stale += usize::from(entry.rejected.is_none());
         } else if result.error.is_some() {
             result.remaining += 1;
+        } else if entry.is_retried && is_destination_unknown {
+            result.retried_later += 1;
         } else {
             send(spool, client, &file.id, &entry, &mut result).await?;
         }
@@ -97,10 +106,17 @@ async fn send(
             result.remaining += 1
         }
         Err(error) => {
+            let is_retried = error.is_unknown_routing_key() || matches!(error, crate::Error::NotFound { .. });
+            if is_retried {
+                result.retried_later += 1;
+                result.unknown_destinations.extend(entry.destination().map(str::to_owned));
+            }
             let reason = error.to_string();
-            spool.reject(id, Some(entry), &reason)?;
-            let key = entry.event["dedup_key"].as_str().unwrap_or(id).to_owned();
-            result.rejected.push((key, reason));
+            spool.reject(id, Some(&Entry { is_retried, ..entry.clone() }), &reason)?;
+            if entry.rejected.as_ref() != Some(&reason) {
+                let key = entry.event["dedup_key"].as_str().unwrap_or(id).to_owned();
+                result.rejected.push((key, reason));
+            }
         }
     }
     Ok(())

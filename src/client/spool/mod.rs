@@ -3,7 +3,7 @@
 //! Each event is a file, and the file names sort in arrival order. A file is written under a temporary name, synced
 //! and then renamed, so that no event is ever partially written. An event is deleted only after the server has
 //! responded with 202, or when the user drops it. Rejected events are moved to a separate directory, along with the
-//! reason for the rejection.
+//! reason for the rejection, so that they do not hold up the others.
 
 mod flush;
 mod lock;
@@ -24,6 +24,7 @@ pub use retry::{BACKOFF, BackgroundLock, Progress};
 use pd_base::clock::Clock;
 use pd_base::time::Timestamp;
 
+use super::events::SERVICE_FIELD;
 use super::private_file;
 
 /// Maximum number of events in the spool, including rejected ones.
@@ -58,6 +59,10 @@ pub struct Entry {
     /// The reason that the server rejected the event, if it did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rejected: Option<String>,
+    /// Whether the event is retried although it was rejected. A server that does not know its routing key, service
+    /// or heartbeat may only have been started on the wrong data.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_retried: bool,
 }
 
 impl Entry {
@@ -71,6 +76,11 @@ impl Entry {
     /// Whether the event is addressed to at least one of these endpoints.
     pub fn is_for(&self, urls: &[String]) -> bool {
         self.urls.iter().any(|url| urls.contains(url))
+    }
+
+    /// Returns the routing key, service name or heartbeat key that the event is addressed to.
+    fn destination(&self) -> Option<&str> {
+        ["heartbeat", SERVICE_FIELD, "routing_key"].into_iter().find_map(|field| self.event[field].as_str())
     }
 }
 
@@ -101,12 +111,12 @@ impl Spool {
     pub async fn add(&self, entry: &Entry, event_id: &str, clock: &dyn Clock) -> Result<String, Error> {
         self.create_dir()?;
         let _lock = Lock::wait(&self.dir.join("add.lock"), LOCK_TIMEOUT, clock).await?;
-        let names = self.ids(&self.dir)?;
-        if names.len() + self.ids(&self.rejected_dir())?.len() >= EVENTS_MAX {
+        let names = [self.ids(&self.dir)?, self.ids(&self.rejected_dir())?].concat();
+        if names.len() >= EVENTS_MAX {
             return Err(Error::Full);
         }
-        let last = names.last().and_then(|name| name.split('-').next()?.parse::<u64>().ok()).unwrap_or(0);
-        let id = format!("{:016}-{event_id}", last + 1);
+        let positions = names.iter().filter_map(|name| name.split('-').next()?.parse::<u64>().ok());
+        let id = format!("{:016}-{event_id}", positions.max().unwrap_or(0) + 1);
         self.write(&self.dir, &id, entry)?;
         Ok(id)
     }
@@ -125,6 +135,17 @@ impl Spool {
     pub fn rejected(&self) -> Result<Vec<SpooledEvent>, Error> {
         let dir = self.rejected_dir();
         Ok(self.ids(&dir)?.into_iter().map(|id| self.read(&dir, id)).collect())
+    }
+
+    /// Returns the queued events and the rejected ones that are retried, in order.
+    fn unsent(&self) -> Result<Vec<SpooledEvent>, Error> {
+        let mut events = self.rejected()?;
+        events.retain(|file| file.entry.as_ref().is_ok_and(|entry| entry.is_retried));
+        events.extend(self.list()?);
+        events.sort_by(|one, other| one.id.cmp(&other.id));
+        // A crash can leave an event in both directories.
+        events.dedup_by(|one, other| one.id == other.id);
+        Ok(events)
     }
 
     /// Deletes a queued or rejected event. Returns `false` if there is no event with this ID.
@@ -154,9 +175,9 @@ impl Spool {
         }
     }
 
-    /// Moves an event to the rejected directory. The event is first written there with the reason, and then deleted
-    /// from the queue. A crash between the two steps leaves the event in both places, and the next flush completes
-    /// the move.
+    /// Moves an event to the rejected directory, or updates it there. The event is first written there with the
+    /// reason, and then deleted from the queue. A crash between the two steps leaves the event in both places, and
+    /// the next flush completes the move.
     fn reject(&self, id: &str, entry: Option<&Entry>, reason: &str) -> Result<(), Error> {
         let dir = self.rejected_dir();
         create_private_dir(&dir)?;
@@ -164,7 +185,9 @@ impl Spool {
             Some(entry) => {
                 self.write(&dir, id, &Entry { rejected: Some(reason.to_owned()), ..entry.clone() })?;
                 let path = self.dir.join(format!("{id}.json"));
-                fs::remove_file(&path).map_err(|reason| Error::Disk { path, reason })?;
+                if path.exists() {
+                    fs::remove_file(&path).map_err(|reason| Error::Disk { path, reason })?;
+                }
             }
             // An unreadable file is moved unchanged.
             None => {
@@ -254,6 +277,7 @@ mod tests {
             spooled_at: Timestamp::from_millis(1000),
             event: json!({"dedup_key": n.to_string()}),
             rejected: None,
+            is_retried: false,
         }
     }
 

@@ -74,11 +74,11 @@ impl Spool {
         Some(serde_json::from_slice(&text).ok())
     }
 
-    /// Returns the events that should be sent automatically: all queued events that are readable and not stale.
+    /// Returns the events that should be sent automatically: all unsent events that are readable and not stale.
     pub fn due(&self, now: Timestamp) -> Result<Vec<SpooledEvent>, Error> {
-        let mut waiting = self.list()?;
-        waiting.retain(|file| file.entry.as_ref().is_ok_and(|entry| !entry.is_stale(now)));
-        Ok(waiting)
+        let mut unsent = self.unsent()?;
+        unsent.retain(|file| file.entry.as_ref().is_ok_and(|entry| !entry.is_stale(now)));
+        Ok(unsent)
     }
 }
 

@@ -219,10 +219,17 @@ async fn flush(session: &mut Session, stale: bool) -> anyhow::Result<Exit> {
         let context = format!("{} still queued", count_of(flushed.remaining, "event"));
         return Err(anyhow::Error::from(error).context(context));
     }
-    if flushed.sent == 0 && flushed.rejected.is_empty() {
+    if flushed.retried_later > 0 {
+        retry::start(session);
+        session.out.warn(&format!(
+            "the server does not know the routing key, service or heartbeat of {}; check that it runs on the \
+             right data, or run `pd spool drop --rejected`",
+            count_of(flushed.retried_later, "event")
+        ));
+    } else if flushed.sent == 0 && flushed.rejected.is_empty() {
         session.out.note("nothing to send");
     }
-    Ok(if flushed.rejected.is_empty() { Exit::Ok } else { Exit::PartlyDone })
+    Ok(if flushed.rejected.is_empty() && flushed.retried_later == 0 { Exit::Ok } else { Exit::PartlyDone })
 }
 
 async fn drop_events(session: &mut Session, args: Drop) -> anyhow::Result<Exit> {

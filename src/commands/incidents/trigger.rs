@@ -188,9 +188,12 @@ pub(crate) async fn send_or_spool(
     event: Value,
     delivery: &DeliveryArgs,
 ) -> anyhow::Result<(Exit, Value)> {
-    let can_send = session.flush(client).await;
+    let flushed = session.flush(client).await;
+    if flushed.retried_later > 0 && !delivery.no_background {
+        spool::retry::start(session);
+    }
     let id = session.fresh_key();
-    let reason = if can_send {
+    let reason = if flushed.can_send() {
         match events::enqueue(client, &id, &event).await {
             Ok(response) => return Ok((Exit::Ok, response)),
             Err(error) if error.is_unavailable() && !delivery.no_spool => escape(&error.to_string()),

@@ -8,7 +8,7 @@ use pd_base::config::Error::Unreadable;
 use pd_base::ids::Ids;
 use pd_base::zone::Zone;
 use pd_client::Secret;
-use pd_client::contexts::{self, Context, Contexts, TokenSource};
+use pd_client::contexts::{self, Context, Contexts, REPLACED_CONTEXT, TokenSource};
 use pd_domain::access::actor::Actor;
 use pd_domain::command::{Bootstrap, CommandResult, NewUser, Operation};
 use pd_domain::event::routing_key::RoutingKey;
@@ -33,9 +33,6 @@ pub enum Error {
     Key(#[from] pd_pipeline::keyring::Error),
 }
 
-/// The name under which a first start keeps the context that it replaces.
-const REPLACED_CONTEXT: &str = "local-replaced";
-
 /// The result of a first start.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum BootstrapResult {
@@ -55,6 +52,9 @@ impl BootstrapResult {
         };
         let mut summary =
             format!("first start: created a user, a service and a token, and saved them as context `{name}`");
+        if !*is_current {
+            summary += "; the current context is unchanged";
+        }
         if *has_replaced {
             summary += &format!(
                 "\nthe previous `{name}` is now `{REPLACED_CONTEXT}`; if you expected existing data, check --config and --data"
@@ -64,8 +64,8 @@ impl BootstrapResult {
             return format!("{summary}\ntry it in another terminal: pd trigger \"hello\"");
         }
         format!(
-            "{summary}; the current context is unchanged\ntry it in another terminal: pd trigger \"hello\" \
-             --context {name}; switch to it with `pd context use {name}`"
+            "{summary}\ntry it in another terminal: pd trigger \"hello\" --context {name}; switch to it with \
+             `pd context use {name}`"
         )
     }
 }

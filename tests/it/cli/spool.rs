@@ -141,6 +141,7 @@ async fn rejected_and_unreadable_events_are_set_aside() {
     ! sent 1 event from the spool
     ! warning: the server rejected a queued event: a: Invalid routing key
     ! warning: the server rejected a queued event: 0000000000000003-x: key must be a string at line 1 column 2
+    ! warning: the server does not know the routing key, service or heartbeat of 1 event; check that it runs on the right data, or run `pd spool drop --rejected`
     = 7
     ");
     assert_eq!(fake.event_lines(), ["trigger b"]);

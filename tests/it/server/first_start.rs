@@ -45,6 +45,35 @@ fn start_on_the_wrong_data_directory_keeps_the_saved_token() {
     rig.set_data_dir(&data);
     rig.listen().unwrap();
     assert_contains_all(&run(&rig, "pd user list --context local-replaced"), &["ann"]);
+    assert_contains_all(&run_expecting(&rig, 4, "pd user list"), &["pd context use local-replaced"]);
+    assert_contains_all(&run_expecting(&rig, 1, "pd trigger hello"), &["pd context use local-replaced"]);
+}
+
+#[test]
+fn queued_events_survive_a_start_on_the_wrong_data_directory() {
+    let mut rig = Rig::start_alone("");
+    let data = rig.data().to_owned();
+    rig.keep_address();
+    assert_eq!(rig.term(), Some(0));
+    run_expecting(&rig, 8, "pd trigger 'disk is full' -k disk --retry 0s --no-background");
+    run_expecting(&rig, 8, "pd trigger 'it was a blip' -k blip --retry 0s --no-background");
+    run_expecting(&rig, 8, "pd resolve --event blip --retry 0s --no-background");
+
+    rig.set_data_dir(&rig.home().join("mistyped"));
+    rig.up();
+    for _ in 0..2 {
+        let output = run_expecting(&rig, 7, "PD_NO_BACKGROUND=1 pd spool flush");
+        assert_contains_all(&output, &["does not know the routing key", "3 events"]);
+    }
+
+    assert_eq!(rig.term(), Some(0));
+    rig.set_data_dir(&data);
+    rig.listen().unwrap();
+    assert_contains_all(&run(&rig, "pd spool retry"), &["sent 3 events", "no queued events"]);
+    rig.wait_until("only the unresolved alert is open", LIMIT, || {
+        let open = run(&rig, "pd list --context local-replaced");
+        open.contains("disk is full") && !open.contains("blip")
+    });
 }
 
 #[test]

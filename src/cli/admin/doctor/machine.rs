@@ -141,7 +141,7 @@ fn spool(session: &Session) -> Finding {
             Finding::warn(
                 "spool",
                 message,
-                "run `pd spool list` for details, or `pd spool drop --rejected` to delete them",
+                "run `pd spool list` for details, `pd spool flush` to retry, or `pd spool drop --rejected` to delete them",
             )
         }
         (waiting, _) => {

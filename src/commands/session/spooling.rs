@@ -1,0 +1,77 @@
+//! Adds events to this machine's spool, and sends them before a command's own requests.
+
+use std::time::Duration;
+
+use anyhow::Context as _;
+use pd_base::text::count_of;
+use pd_client::Client;
+use pd_client::spool::{self, Entry, FlushResult, Spool};
+use serde_json::Value;
+
+use super::Session;
+use crate::output::escape;
+
+impl Session {
+    pub fn spool(&self) -> anyhow::Result<Spool> {
+        Ok(Spool::at(self.directories()?.state.join("spool")))
+    }
+
+    /// Acquires the lock for modifying the spool, or returns `None` if another process holds it.
+    pub(crate) async fn lock_spool(&self, spool: &Spool) -> anyhow::Result<Option<spool::Lock>> {
+        Ok(spool.lock_sending(Duration::from_secs(5), &*self.clock).await?)
+    }
+
+    /// Spools an event. `id` must be the ID that was used for the failed attempt to send the event.
+    pub(crate) async fn spool_event(&self, client: &Client, event: Value, id: &str) -> anyhow::Result<()> {
+        let entry = Entry {
+            format: Entry::FORMAT,
+            context: client.target().context.clone(),
+            urls: client.target().urls.iter().map(ToString::to_string).collect(),
+            spooled_at: self.now(),
+            event,
+            rejected: None,
+            is_retried: false,
+        };
+        self.spool()?.add(&entry, id, &*self.clock).await.context("cannot spool the event")?;
+        Ok(())
+    }
+
+    /// Sends the events that are spooled for this server and reports the result.
+    ///
+    /// A broken spool only causes a warning, because the command must still work.
+    pub(crate) async fn flush(&mut self, client: &Client) -> FlushResult {
+        let lock_timeout = Duration::from_millis(500);
+        let flushed = match self.spool() {
+            Ok(spool) => spool::flush(&spool, client, false, lock_timeout).await,
+            Err(_) => return FlushResult::default(),
+        };
+        match flushed {
+            Ok(flushed) => {
+                self.report_flushed(&flushed);
+                flushed
+            }
+            Err(error) => {
+                self.out.warn(&format!("cannot send queued events: {error}"));
+                FlushResult::default()
+            }
+        }
+    }
+
+    pub(crate) fn report_flushed(&mut self, flushed: &FlushResult) {
+        if flushed.sent > 0 {
+            self.out.note(&format!("sent {} from the spool", count_of(flushed.sent, "event")));
+        }
+        for (name, reason) in &flushed.rejected {
+            let name = escape(name);
+            let reason = escape(reason);
+            self.out.warn(&format!("the server rejected a queued event: {name}: {reason}"));
+        }
+        if flushed.stale > 0 {
+            let events = count_of(flushed.stale, "event");
+            self.out.warn(&format!(
+                "the spool contains {events} older than a day; send with `pd spool flush --stale`, or \
+                 discard with `pd spool drop --all`"
+            ));
+        }
+    }
+}
