@@ -15,6 +15,8 @@
 //!
 //! The `[tui]` section of the same file belongs to the terminal UI.
 
+mod replaced;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
@@ -29,9 +31,6 @@ use super::target::{Secret, ServerKind, Target};
 pub use super::token::{Prompting, TokenSource};
 use pd_base::config::{self, Reader, Section};
 use pd_base::{address, encoding};
-
-/// The name under which a server's first start keeps the context that it replaces.
-pub const REPLACED_CONTEXT: &str = "local-replaced";
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {

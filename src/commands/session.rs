@@ -14,7 +14,7 @@ use pd_base::config::BaseDirs;
 use pd_base::encoding;
 use pd_base::ids::{SharedIds, SystemIds};
 use pd_base::time::Timestamp;
-use pd_client::contexts::{self, Context, Contexts, Prompting, REPLACED_CONTEXT, TokenSource};
+use pd_client::contexts::{self, Context, Contexts, Prompting, TokenSource};
 use pd_client::token::readable_by_others;
 use pd_client::{Client, Secret, ServerKind, Target, Timeouts, Typed};
 use pd_wire::rest::incident::Incident;
@@ -135,29 +135,25 @@ impl Session {
         }
         let Some(report) = report_with(error, self.classifier) else { return Exit::Ok };
         let mut report = report.reword(&self.global.command_path, self.out.is_text());
-        if self.may_need_replaced_context(error) {
-            let fix = format!(
-                "if this server was once started on other data, try `pd context use {REPLACED_CONTEXT}`"
-            );
+        if let Some(fix) = error.downcast_ref().and_then(|error| self.replaced_context_hint(error)) {
             report.hint = Some(report.hint.map_or(fix.clone(), |hint| format!("{hint}; {fix}")));
         }
         self.out.error(report.exit.name(), report.exit.code(), &report.message, report.hint.as_deref());
         report.exit
     }
 
-    /// Whether the server rejected the credentials of a context that a first start has overwritten.
-    fn may_need_replaced_context(&self, error: &anyhow::Error) -> bool {
-        let is_bad_credential = error.downcast_ref().is_some_and(|error: &pd_client::Error| {
-            matches!(error, pd_client::Error::Auth { is_denied: false, .. }) || error.is_unknown_routing_key()
-        });
-        let has_replacement = || -> anyhow::Result<bool> {
-            let contexts = Contexts::load(&self.contexts_file()?)?;
-            let (selected, replaced) = (self.selected_context(&contexts)?, contexts.get(REPLACED_CONTEXT)?);
-            Ok(selected.name != replaced.name && selected.urls == replaced.urls)
-        };
-        is_bad_credential
-            && self.explicit_target().is_ok_and(|(_, urls)| urls.is_empty())
-            && has_replacement().unwrap_or(false)
+    /// Suggests the contexts that a server's first start has replaced, if `error` rejects the current credentials.
+    pub fn replaced_context_hint(&self, error: &pd_client::Error) -> Option<String> {
+        let is_bad_token = matches!(error, pd_client::Error::Auth { is_denied: false, .. });
+        let uses_context = self.explicit_target().ok()?.1.is_empty();
+        if !uses_context || !(is_bad_token || error.is_unknown_routing_key()) {
+            return None;
+        }
+        let contexts = Contexts::load(&self.contexts_file().ok()?).ok()?;
+        let copies = contexts.copies_beside(self.selected_context(&contexts).ok()?);
+        let commands: Vec<_> = copies.iter().map(|name| format!("`pd context use {name}`")).collect();
+        (!commands.is_empty())
+            .then(|| format!("if this server was once started on other data, try {}", commands.join(" or ")))
     }
 
     /// Prints a list. If the list is empty, text output shows a message instead.

@@ -8,7 +8,7 @@ use pd_base::config::Error::Unreadable;
 use pd_base::ids::Ids;
 use pd_base::zone::Zone;
 use pd_client::Secret;
-use pd_client::contexts::{self, Context, Contexts, REPLACED_CONTEXT, TokenSource};
+use pd_client::contexts::{self, Context, Contexts, TokenSource};
 use pd_domain::access::actor::Actor;
 use pd_domain::command::{Bootstrap, CommandResult, NewUser, Operation};
 use pd_domain::event::routing_key::RoutingKey;
@@ -36,8 +36,8 @@ pub enum Error {
 /// The result of a first start.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum BootstrapResult {
-    /// A CLI context was saved under `name`.
-    InContext { name: String, is_current: bool, has_replaced: bool },
+    /// A CLI context was saved under `name`. Any context that had this name is now named `copy`.
+    InContext { name: String, is_current: bool, copy: Option<String> },
     /// No context was saved, because the server's OS user has no writable home directory.
     WithoutContext,
 }
@@ -45,7 +45,7 @@ pub(crate) enum BootstrapResult {
 impl BootstrapResult {
     /// Returns the message to print to the terminal.
     pub(crate) fn hint(&self) -> String {
-        let Self::InContext { name, is_current, has_replaced } = self else {
+        let Self::InContext { name, is_current, copy } = self else {
             return "first start: created a user and a service\nto set up your team, run `sudo pd setup` on this \
                  machine; to create only a token, run `pd admin token`"
                 .to_owned();
@@ -55,9 +55,9 @@ impl BootstrapResult {
         if !*is_current {
             summary += "; the current context is unchanged";
         }
-        if *has_replaced {
+        if let Some(copy) = copy {
             summary += &format!(
-                "\nthe previous `{name}` is now `{REPLACED_CONTEXT}`; if you expected existing data, check --config and --data"
+                "\nthe previous `{name}` is now `{copy}`; if you expected existing data, check --config and --data"
             );
         }
         if *is_current {
@@ -117,9 +117,9 @@ pub(crate) async fn create_installation(
     };
     let result = commands.submit(Actor::SERVER, None, Operation::Bootstrap(Box::new(bootstrap))).await?;
     match (result, written) {
-        (CommandResult::Done(_), Some(WrittenContext { name, after, before })) => {
+        (CommandResult::Done(_), Some(WrittenContext { name, copy, after, .. })) => {
             let is_current = after.current() == Some(name.as_str());
-            Ok(BootstrapResult::InContext { is_current, has_replaced: before.get(&name).is_ok(), name })
+            Ok(BootstrapResult::InContext { name, is_current, copy })
         }
         (CommandResult::Done(_), None) => {
             // The token was not saved anywhere, so nobody can use it. Revoke it, so that it is not counted as a
@@ -136,8 +136,8 @@ pub(crate) async fn create_installation(
             Ok(BootstrapResult::WithoutContext)
         }
         (CommandResult::Rejected(rejection), written) => {
-            if let Some(WrittenContext { name, before, mut after }) = written {
-                restore_context(&mut after, &name, &before)?;
+            if let Some(written) = written {
+                restore_context(written)?;
             }
             Err(Error::Rejected(rejection.to_string()))
         }
@@ -146,6 +146,8 @@ pub(crate) async fn create_installation(
 
 struct WrittenContext {
     name: String,
+    /// The name of the copy of the context that was overwritten.
+    copy: Option<String>,
     before: Contexts,
     after: Contexts,
 }
@@ -154,7 +156,10 @@ impl WrittenContext {
     fn write(file: &Path, url: &Url, token: &str, routing_key: RoutingKey) -> Result<Self, contexts::Error> {
         let before = Contexts::load(file)?;
         let mut after = before.clone();
-        Ok(Self { name: write_context(&mut after, url, token, routing_key)?, before, after })
+        let name = context_name(&before, url);
+        let copy = before.get(&name).ok().map(|previous| after.keep_copy(previous.clone())).transpose()?;
+        write_context(&mut after, &name, url, token, routing_key)?;
+        Ok(Self { name, copy, before, after })
     }
 }
 
@@ -169,8 +174,9 @@ fn local_time_zone() -> String {
 /// A rejection means that another startup has already created the installation, possibly one that was interrupted
 /// right after submitting its command. Our token is therefore invalid, and the previous context may hold the valid
 /// token.
-fn restore_context(contexts: &mut Contexts, name: &str, before: &Contexts) -> Result<(), Error> {
-    for name in [name, REPLACED_CONTEXT] {
+fn restore_context(written: WrittenContext) -> Result<(), Error> {
+    let WrittenContext { name, copy, before, after: mut contexts } = written;
+    for name in std::iter::once(&name).chain(&copy) {
         if let Ok(context) = before.get(name) {
             contexts.add(context.clone(), true)?;
         } else if contexts.get(name).is_ok() {
@@ -183,14 +189,8 @@ fn restore_context(contexts: &mut Contexts, name: &str, before: &Contexts) -> Re
     Ok(())
 }
 
-/// Adds a context named `local`, or `local-2`, `local-3` and so on if that name belongs to another server. An
-/// existing current context remains current.
-fn write_context(
-    contexts: &mut Contexts,
-    url: &Url,
-    token: &str,
-    routing_key: RoutingKey,
-) -> Result<String, contexts::Error> {
+/// Returns `local`, or `local-2`, `local-3` and so on if that name belongs to another server.
+fn context_name(contexts: &Contexts, url: &Url) -> String {
     let mut name = "local".to_owned();
     for n in 2.. {
         match contexts.get(&name) {
@@ -198,13 +198,19 @@ fn write_context(
             Ok(_) | Err(_) => break,
         }
     }
-    // A context with this server's own URL is usually left over from a deleted installation. Keep a copy, because it
-    // still holds a valid token if the server was started on the wrong data directory.
-    if let Ok(previous) = contexts.get(&name) {
-        contexts.add(Context { name: REPLACED_CONTEXT.to_owned(), ..previous.clone() }, true)?;
-    }
+    name
+}
+
+/// Adds or overwrites a context. An existing current context remains current.
+fn write_context(
+    contexts: &mut Contexts,
+    name: &str,
+    url: &Url,
+    token: &str,
+    routing_key: RoutingKey,
+) -> Result<(), contexts::Error> {
     let context = Context {
-        name: name.clone(),
+        name: name.to_owned(),
         urls: vec![url.clone()],
         token: Some(TokenSource::Inline(Secret::new(token))),
         routing_key: Some(Secret::new(routing_key.as_str())),
@@ -215,7 +221,7 @@ fn write_context(
     };
     contexts.add(context, true)?;
     if contexts.current().is_none() {
-        contexts.set_current(&name)?;
+        contexts.set_current(name)?;
     }
-    Ok(name)
+    Ok(())
 }

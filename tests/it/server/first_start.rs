@@ -40,13 +40,18 @@ fn start_on_the_wrong_data_directory_keeps_the_saved_token() {
     rig.set_data_dir(&rig.home().join("mistyped"));
     rig.up();
     assert_contains_all(&rig.output(), &["the previous `local` is now `local-replaced`", "--config"]);
+    assert_eq!(rig.term(), Some(0));
+    rig.set_data_dir(&rig.home().join("mistyped-again"));
+    rig.up();
+    assert_contains_all(&rig.output(), &["the previous `local` is now `local-replaced-2`"]);
 
     assert_eq!(rig.term(), Some(0));
     rig.set_data_dir(&data);
     rig.listen().unwrap();
     assert_contains_all(&run(&rig, "pd user list --context local-replaced"), &["ann"]);
-    assert_contains_all(&run_expecting(&rig, 4, "pd user list"), &["pd context use local-replaced"]);
-    assert_contains_all(&run_expecting(&rig, 1, "pd trigger hello"), &["pd context use local-replaced"]);
+    for (code, command) in [(4, "pd user list"), (1, "pd trigger hello"), (1, "pd doctor")] {
+        assert_contains_all(&run_expecting(&rig, code, command), &["`pd context use local-replaced`"]);
+    }
 }
 
 #[test]

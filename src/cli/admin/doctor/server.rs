@@ -115,7 +115,7 @@ async fn check_url(session: &Session, target: Target) -> (Finding, bool) {
 
 /// Checks the token's owner and the status that the server reports.
 async fn query_server(session: &Session, client: &Client) -> Vec<Finding> {
-    let mut findings = vec![token_owner(client).await];
+    let mut findings = vec![token_owner(session, client).await];
     let requested_at = session.clock().now();
     let status = match client.one(&endpoints::GET_STATUS.call()).await {
         Ok(status) => status,
@@ -164,7 +164,7 @@ fn status_failure(error: &Error, has_token: bool) -> Finding {
     }
 }
 
-async fn token_owner(client: &Client) -> Finding {
+async fn token_owner(session: &Session, client: &Client) -> Finding {
     if client.target().token.is_none() {
         return Finding::fail("token", "no token is configured", TOKEN_HINT);
     }
@@ -175,7 +175,9 @@ async fn token_owner(client: &Client) -> Finding {
         // An account token has no user.
         Err(Error::Rejected { status: 400, .. }) => Finding::ok("token", "account token, not tied to a user"),
         Err(error @ Error::Auth { .. }) => {
-            let fix = "replace the token with `pd context add NAME --url URL --token-file FILE --force`";
+            let fix = session.replaced_context_hint(&error).unwrap_or_else(|| {
+                "replace the token with `pd context add NAME --url URL --token-file FILE --force`".to_owned()
+            });
             Finding::fail("token", error.to_string(), fix)
         }
         Err(error) => Finding::warn("token", error.to_string(), "try again"),
