@@ -21,7 +21,7 @@ const MONOTONIC_STEP: Duration = Duration::from_millis(333);
 const PURGE_JOBS: [&str; 4] = ["incidents journal", "notify journal", "doors", "archiving"];
 /// One to finish the round in progress, and a whole one.
 const PURGE_ROUNDS: u64 = 2;
-/// Each step of a job costs up to [`STEP_WAIT`] for every move of the clock, and a storm leaves hundreds of steps.
+/// On Cassandra, a round has dozens of steps. On a busy machine, each takes seconds, because the clock moves during it.
 const PURGE_TIMEOUT: Duration = Duration::from_mins(20);
 /// How long the clock is held, in real time, for a job's step that may be waiting for the database.
 const STEP_WAIT: Duration = Duration::from_millis(100);
@@ -90,7 +90,7 @@ impl Server {
         let stopwatch = SystemClock::new();
         let mut steps_at_last_move = before.steps;
         let mut moved_at = Duration::ZERO;
-        let has_caught_up = poll_quickly(PURGE_TIMEOUT, || {
+        let has_caught_up = poll_gently(PURGE_TIMEOUT, || {
             // A job rests ten times as long as its step took, so avoid moving the clock during one.
             if runnable_threads(self.rig.pid()) > 0 {
                 return false;
@@ -124,10 +124,11 @@ impl Server {
     /// stall of ten minutes.
     pub(crate) fn settle(&self) {
         let mut idle_at = None;
-        self.wait_until("the server is idle", || {
+        let is_idle = poll_gently(TIMEOUT, || {
             let previous = std::mem::replace(&mut idle_at, self.idle_positions());
             previous.is_some() && previous == idle_at
         });
+        assert!(is_idle, "the server did not become idle\n{}", self.rig.output());
     }
 
     /// Returns the stages' positions, or `None` if there is work in progress.
@@ -174,13 +175,8 @@ impl Server {
     }
 
     fn wait_for_success(&self, path: &str) {
-        self.wait_until(&format!("{path} succeeds"), || {
-            self.rig.request("GET", path, None).is_ok_and(|response| response.status == 200)
-        });
-    }
-
-    fn wait_until(&self, what: &str, condition: impl FnMut() -> bool) {
-        assert!(poll_quickly(TIMEOUT, condition), "timed out waiting until {what}\n{}", self.rig.output());
+        let succeeds = || self.rig.request("GET", path, None).is_ok_and(|response| response.status == 200);
+        assert!(poll_quickly(TIMEOUT, succeeds), "{path} did not succeed\n{}", self.rig.output());
     }
 }
 
@@ -189,6 +185,19 @@ fn time_until_monday() -> Duration {
     const WEEK_SECONDS: u64 = 7 * 24 * 60 * 60;
     let a_monday = Timestamp::parse("2024-01-01T00:00:00Z").unwrap();
     Duration::from_secs(WEEK_SECONDS - SystemClock::new().now().since(a_monday).as_secs() % WEEK_SECONDS)
+}
+
+/// Like [`poll_quickly`], but rests for as long as each check took. On Cassandra, constant status requests would
+/// slow down the work that is being waited for.
+fn poll_gently(limit: Duration, mut condition: impl FnMut() -> bool) -> bool {
+    poll_quickly(limit, || {
+        let stopwatch = SystemClock::new();
+        let is_met = condition();
+        if !is_met {
+            std::thread::sleep(stopwatch.monotonic());
+        }
+        is_met
+    })
 }
 
 /// Polls `condition` until it is true. Returns `false` if that takes longer than `limit`.
