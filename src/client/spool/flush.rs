@@ -3,8 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use serde_json::Value;
+
 use super::{Entry, Error, Spool};
 use crate::{Client, events};
+
+const OUTDATED: &str = "the alert was triggered again before this resolve could be sent";
 
 #[derive(Debug, Default)]
 pub struct FlushResult {
@@ -23,16 +27,45 @@ pub struct FlushResult {
     pub remaining: usize,
     /// The error that prevented the remaining events from being sent.
     pub error: Option<crate::Error>,
+    /// Why the events that name a service were not sent. This does not hold up events that have a routing key.
+    pub token_error: Option<crate::Error>,
+    /// The dedup keys of the resolves that were set aside by [`Self::record_sent`].
+    pub outdated: Vec<String>,
     /// Whether another process is sending events.
     pub busy: bool,
     /// The destinations that the server does not know. Retrying one event per destination is enough to find out.
     unknown_destinations: BTreeSet<String>,
+    /// The resolves that later events may overtake, with the IDs of their files.
+    skipped_resolves: Vec<(String, Entry)>,
 }
 
 impl FlushResult {
     /// Whether a new event can be sent directly without overtaking a spooled event.
     pub fn can_send(&self) -> bool {
         self.error.is_none() && !self.busy
+    }
+
+    /// Records that the server has accepted `event`. If it is a trigger, the skipped resolves with its dedup key are
+    /// set aside, because they would close the new incident.
+    ///
+    /// # Errors
+    /// Returns an error if the spool cannot be modified.
+    pub fn record_sent(&mut self, spool: &Spool, event: &Value) -> Result<(), Error> {
+        let Some(key) = event["dedup_key"].as_str().filter(|_| event["event_action"] == "trigger") else {
+            return Ok(());
+        };
+        let has_same_key = |(_, resolve): &mut (String, Entry)| resolve.event["dedup_key"] == key;
+        for (id, resolve) in self.skipped_resolves.extract_if(.., has_same_key) {
+            spool.reject(&id, Some(&Entry { is_retried: false, ..resolve }), OUTDATED)?;
+            self.outdated.push(key.to_owned());
+        }
+        Ok(())
+    }
+
+    fn record_skipped(&mut self, id: &str, entry: &Entry) {
+        if entry.event["event_action"] == "resolve" {
+            self.skipped_resolves.push((id.to_owned(), entry.clone()));
+        }
     }
 }
 
@@ -71,10 +104,12 @@ pub async fn flush(
             result.other_servers += 1;
         } else if entry.is_stale(client.clock().now()) && !include_stale {
             result.stale += usize::from(entry.rejected.is_none());
+            result.record_skipped(&file.id, &entry);
         } else if result.error.is_some() {
             result.remaining += 1;
         } else if entry.is_retried && is_destination_unknown {
             result.retried_later += 1;
+            result.record_skipped(&file.id, &entry);
         } else {
             send(spool, client, &file.id, &entry, &mut result).await?;
         }
@@ -93,6 +128,7 @@ async fn send(
     let event_id = id.split_once('-').map_or(id, |(_, id)| id);
     match events::enqueue(client, event_id, &entry.event).await {
         Ok(_) => {
+            result.record_sent(spool, &entry.event)?;
             spool.remove(id)?;
             result.sent += 1;
         }
@@ -102,13 +138,16 @@ async fn send(
         Err(error) if error.is_unavailable() => stop(result, error),
         // Looking up the event's service requires a valid token. Leave the event queued so that a later command
         // with a valid token can send it.
-        Err(crate::Error::Auth { .. }) if entry.event.get(events::SERVICE_FIELD).is_some() => {
-            result.remaining += 1
+        Err(error @ crate::Error::Auth { .. }) if entry.event.get(events::SERVICE_FIELD).is_some() => {
+            result.remaining += 1;
+            result.token_error = Some(error);
+            result.record_skipped(id, entry);
         }
         Err(error) => {
             let is_retried = error.is_unknown_routing_key() || matches!(error, crate::Error::NotFound { .. });
             if is_retried {
                 result.retried_later += 1;
+                result.record_skipped(id, entry);
                 result.unknown_destinations.extend(entry.destination().map(str::to_owned));
             }
             let reason = error.to_string();

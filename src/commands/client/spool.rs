@@ -215,7 +215,7 @@ async fn flush(session: &mut Session, stale: bool) -> anyhow::Result<Exit> {
     if flushed.busy {
         return Err(spool::Error::Busy.into());
     }
-    if let Some(error) = flushed.error {
+    if let Some(error) = flushed.error.or(flushed.token_error) {
         let context = format!("{} still queued", count_of(flushed.remaining, "event"));
         return Err(anyhow::Error::from(error).context(context));
     }

@@ -195,7 +195,10 @@ pub(crate) async fn send_or_spool(
     let id = session.fresh_key();
     let reason = if flushed.can_send() {
         match events::enqueue(client, &id, &event).await {
-            Ok(response) => return Ok((Exit::Ok, response)),
+            Ok(response) => {
+                session.record_sent(flushed, &event);
+                return Ok((Exit::Ok, response));
+            }
             Err(error) if error.is_unavailable() && !delivery.no_spool => escape(&error.to_string()),
             Err(error) => {
                 if matches!(error, pd_client::Error::Auth { .. })

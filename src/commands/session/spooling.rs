@@ -57,6 +57,25 @@ impl Session {
         }
     }
 
+    /// Records that a new event was sent directly, ahead of any events that `flushed` has skipped.
+    pub(crate) fn record_sent(&mut self, mut flushed: FlushResult, event: &Value) {
+        flushed.outdated.clear();
+        let Ok(spool) = self.spool() else { return };
+        if let Err(error) = flushed.record_sent(&spool, event) {
+            self.out.warn(&format!("cannot set aside an outdated resolve: {error}"));
+        }
+        self.report_outdated(&flushed.outdated);
+    }
+
+    fn report_outdated(&mut self, dedup_keys: &[String]) {
+        for key in dedup_keys {
+            let key = escape(key);
+            self.out.warn(&format!(
+                "a queued resolve for {key} will not be sent, because it was triggered again"
+            ));
+        }
+    }
+
     pub(crate) fn report_flushed(&mut self, flushed: &FlushResult) {
         if flushed.sent > 0 {
             self.out.note(&format!("sent {} from the spool", count_of(flushed.sent, "event")));
@@ -66,6 +85,7 @@ impl Session {
             let reason = escape(reason);
             self.out.warn(&format!("the server rejected a queued event: {name}: {reason}"));
         }
+        self.report_outdated(&flushed.outdated);
         if flushed.stale > 0 {
             let events = count_of(flushed.stale, "event");
             self.out.warn(&format!(

@@ -4,7 +4,7 @@ use insta::assert_snapshot;
 use serde_json::{Value, json};
 
 use super::machine::{Machine, RunResult};
-use super::mock_server::{KEY, MockServer};
+use super::mock_server::{KEY, MockServer, TOKEN};
 
 fn shown(result: &RunResult, fake: &MockServer) -> String {
     result.snapshot_text().replace(&fake.url(), "URL")
@@ -157,6 +157,31 @@ async fn rejected_and_unreadable_events_are_set_aside() {
     assert_eq!(machine.pd("spool list -q").await.stdout, "");
     assert_eq!(machine.pd("spool drop ../../x").await.code, 2);
     assert_eq!(machine.pd("spool drop 0000000000000001-none").await.code, 5);
+}
+
+#[tokio::test]
+async fn resolve_that_waits_for_a_token_does_not_close_a_later_incident() {
+    for is_trigger_queued in [false, true] {
+        let mut fake = MockServer::stopped();
+        let machine = Machine::with(&fake).env("PD_TOKEN", "wrong");
+        assert_eq!(machine.pd("resolve --event disk --service checkout").await.code, 8);
+        if !is_trigger_queued {
+            fake.listen();
+            let flush = machine.pd("spool flush").await;
+            assert!(flush.code == 4 && flush.stderr.contains("1 event still queued"), "{flush:?}");
+        }
+        let mut output = machine.pd("trigger again -k disk").await.stderr;
+        if is_trigger_queued {
+            fake.listen();
+            output = machine.pd("spool flush").await.stderr;
+        }
+        assert!(output.contains("a queued resolve for disk will not be sent"), "{output}");
+
+        let machine = machine.env("PD_TOKEN", TOKEN);
+        assert_eq!(machine.pd("spool flush").await.stderr, "nothing to send\n");
+        assert_eq!(fake.event_lines(), ["trigger disk"]);
+        assert_eq!(machine.pd("spool list -o json").await.json()[0]["state"], "rejected");
+    }
 }
 
 #[tokio::test]
