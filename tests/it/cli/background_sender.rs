@@ -98,6 +98,26 @@ async fn background_sender_can_be_disabled() {
 }
 
 #[tokio::test]
+async fn unsendable_events_do_not_hold_up_one_with_a_valid_token() {
+    let mut fake = MockServer::stopped();
+    let machine = Machine::with(&fake);
+    let contexts = std::fs::read_to_string(machine.config()).unwrap();
+    machine.write_config(&format!("{contexts}[contexts.old]\nurl = '{}'\ntoken = 'revoked'\n", fake.url()));
+    for line in [
+        "trigger typo -k a --routing-key 0",
+        "trigger typo -k b --service nothing --context old",
+        "trigger real -k c --service P000000",
+        "resolve --event c",
+    ] {
+        assert_eq!(machine.pd(line).await.code, 8, "{line}");
+    }
+    fake.listen();
+    let _sender = machine.command("spool retry").spawn().unwrap();
+    wait_for("both events are delivered", async || (fake.event_lines().len() == 2).then_some(())).await;
+    assert_eq!(fake.event_lines(), ["trigger c", "resolve c"]);
+}
+
+#[tokio::test]
 async fn event_keeps_its_id_across_retries() {
     let fake = MockServer::start().await;
     let machine = Machine::with(&fake);

@@ -327,7 +327,12 @@ async fn add_note(Path((_, part)): Path<(String, String)>, Json(body): Json<Valu
 }
 
 async fn services(RawQuery(query): RawQuery) -> Json<Value> {
-    let items = (0..250).map(|n| json!({"id": format!("P{n:06}"), "name": format!("service {n}")})).collect();
+    let mut items: Vec<_> =
+        (0..250).map(|n| json!({"id": format!("P{n:06}"), "name": format!("service {n}")})).collect();
+    if query.as_ref().is_some_and(|query| query.contains("integrations")) {
+        items[0]["integrations"] =
+            json!([{"id": "PEVENTS", "type": pd_base::kind::EVENTS_V2, "integration_key": KEY}]);
+    }
     page(items, "services", &query.unwrap_or_default())
 }
 

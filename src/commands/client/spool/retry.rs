@@ -168,12 +168,8 @@ async fn send(session: &mut Session, spool: &Spool, lock: &BackgroundLock) -> an
 /// Makes one attempt to send the queued events to each of their servers.
 async fn flush(session: &mut Session, spool: &Spool) -> anyhow::Result<FlushResult> {
     let mut total = FlushResult::default();
-    let mut tried: Vec<String> = Vec::new();
-    for entry in spool.due(session.now())?.into_iter().filter_map(|file| file.entry.ok()) {
-        if entry.is_for(&tried) {
-            continue;
-        }
-        tried.extend(entry.urls.iter().cloned());
+    let due = spool.due(session.now())?.into_iter().filter_map(|file| file.entry.ok()).collect();
+    for entry in one_per_credential(due) {
         let timeouts = Timeouts { attempt: session.global.timeout, total: Duration::ZERO };
         let client: Client = session.client_with(target(session, &entry)?, timeouts)?;
         let flushed = spool::flush(spool, &client, false, HANDOVER_TIMEOUT).await?;
@@ -184,10 +180,31 @@ async fn flush(session: &mut Session, spool: &Spool) -> anyhow::Result<FlushResu
     Ok(total)
 }
 
-/// Resolves the server that an event is addressed to. A token is needed only if the event specifies a service name
-/// instead of a routing key.
+/// Selects the events whose servers and tokens to try. Each attempt covers all events for its server, but skips those
+/// that need another token. To keep them in order, the newest token comes first, since it is the likeliest to work.
+fn one_per_credential(mut entries: Vec<Entry>) -> Vec<Entry> {
+    entries.reverse();
+    entries.sort_by_key(|entry| !needs_token(entry));
+    let mut selected: Vec<Entry> = Vec::new();
+    for entry in entries {
+        let covers_entry = |other: &Entry| {
+            entry.is_for(&other.urls) && (!needs_token(&entry) || entry.context == other.context)
+        };
+        if !selected.iter().any(covers_entry) {
+            selected.push(entry);
+        }
+    }
+    selected
+}
+
+/// Whether the event names a service, whose routing key has to be looked up.
+fn needs_token(entry: &Entry) -> bool {
+    entry.event.get(pd_client::events::SERVICE_FIELD).is_some()
+}
+
+/// Resolves the server that an event is addressed to, with a token if the event needs one.
 fn target(session: &Session, entry: &Entry) -> anyhow::Result<Target> {
-    let needs_token = entry.event.get(pd_client::events::SERVICE_FIELD).is_some();
+    let needs_token = needs_token(entry);
     let (selected_context, selected_urls) = session.explicit_target()?;
     let is_same_server =
         |urls: &[url::Url]| entry.is_for(&urls.iter().map(ToString::to_string).collect::<Vec<_>>());
