@@ -62,7 +62,7 @@ fn failed_backup_opens_incident_without_deleting_good_backups() {
     let other = Rig::start();
     std::fs::copy(other.data().join("key"), rig.data().join("key")).unwrap();
     rig.advance_clock(Duration::from_secs(25 * 3600));
-    assert_contains_all(&own_incident(&rig, "triggered", "backup on"), &["key file cannot decrypt"]);
+    assert_contains_all(&own_incident(&rig, "triggered", "backup on"), &["wrong key", "data/key"]);
     assert_eq!(names(&rig), third);
 
     // Simulate the loss of the disk.
