@@ -29,14 +29,12 @@ pub struct FlushResult {
     pub error: Option<crate::Error>,
     /// Why the events that name a service were not sent. This does not hold up events that have a routing key.
     pub token_error: Option<crate::Error>,
-    /// The dedup keys of the resolves that were set aside by [`Self::record_sent`].
+    /// The dedup keys of the resolves that were set aside, because their alerts were triggered again.
     pub outdated: Vec<String>,
+    /// The resolves that are still unsent, and that a new event would overtake.
+    pub skipped_resolves: SkippedResolves,
     /// Whether another process is sending events.
     pub busy: bool,
-    /// The destinations that the server does not know. Retrying one event per destination is enough to find out.
-    unknown_destinations: BTreeSet<String>,
-    /// The resolves that later events may overtake, with the IDs of their files.
-    skipped_resolves: Vec<(String, Entry)>,
 }
 
 impl FlushResult {
@@ -44,28 +42,36 @@ impl FlushResult {
     pub fn can_send(&self) -> bool {
         self.error.is_none() && !self.busy
     }
+}
 
-    /// Records that the server has accepted `event`. If it is a trigger, the skipped resolves with its dedup key are
-    /// set aside, because they would close the new incident.
+/// The resolves that a flush could not send, with the IDs of their files.
+#[derive(Debug, Default)]
+pub struct SkippedResolves(Vec<(String, Entry)>);
+
+impl SkippedResolves {
+    fn add(&mut self, id: &str, entry: &Entry) {
+        if entry.event["event_action"] == "resolve" {
+            self.0.push((id.to_owned(), entry.clone()));
+        }
+    }
+
+    /// Sets aside the resolves that would close the incident of `accepted`, an event that has overtaken them. Returns
+    /// their dedup keys.
     ///
     /// # Errors
     /// Returns an error if the spool cannot be modified.
-    pub fn record_sent(&mut self, spool: &Spool, event: &Value) -> Result<(), Error> {
-        let Some(key) = event["dedup_key"].as_str().filter(|_| event["event_action"] == "trigger") else {
-            return Ok(());
+    pub fn set_aside_outdated(&mut self, spool: &Spool, accepted: &Value) -> Result<Vec<String>, Error> {
+        let Some(key) = accepted["dedup_key"].as_str().filter(|_| accepted["event_action"] == "trigger")
+        else {
+            return Ok(Vec::new());
         };
         let has_same_key = |(_, resolve): &mut (String, Entry)| resolve.event["dedup_key"] == key;
-        for (id, resolve) in self.skipped_resolves.extract_if(.., has_same_key) {
+        let mut outdated = Vec::new();
+        for (id, resolve) in self.0.extract_if(.., has_same_key) {
             spool.reject(&id, Some(&Entry { is_retried: false, ..resolve }), OUTDATED)?;
-            self.outdated.push(key.to_owned());
+            outdated.push(key.to_owned());
         }
-        Ok(())
-    }
-
-    fn record_skipped(&mut self, id: &str, entry: &Entry) {
-        if entry.event["event_action"] == "resolve" {
-            self.skipped_resolves.push((id.to_owned(), entry.clone()));
-        }
+        Ok(outdated)
     }
 }
 
@@ -81,87 +87,107 @@ pub async fn flush(
     include_stale: bool,
     lock_timeout: Duration,
 ) -> Result<FlushResult, Error> {
-    let mut result = FlushResult::default();
-    if spool.unsent()?.is_empty() {
-        return Ok(result);
+    if spool.waiting()?.is_empty() && spool.retried()?.is_empty() {
+        return Ok(FlushResult::default());
     }
     let Some(_lock) = spool.lock_sending(lock_timeout, &**client.clock()).await? else {
-        return Ok(FlushResult { busy: true, ..result });
+        return Ok(FlushResult { busy: true, ..FlushResult::default() });
     };
-    let urls: Vec<_> = client.target().urls.iter().map(ToString::to_string).collect();
+    let mut flush = Flush {
+        spool,
+        client,
+        include_stale,
+        urls: client.target().urls.iter().map(ToString::to_string).collect(),
+        unknown_destinations: BTreeSet::new(),
+        result: FlushResult::default(),
+    };
     for file in spool.unsent()? {
-        let entry = match file.entry {
-            Ok(entry) => entry,
+        match file.entry {
+            Ok(entry) => flush.process(&file.id, &entry).await?,
             Err(reason) => {
                 spool.reject(&file.id, None, &reason)?;
-                result.rejected.push((file.id, reason));
-                continue;
+                flush.result.rejected.push((file.id, reason));
             }
-        };
+        }
+    }
+    Ok(flush.result)
+}
+
+/// One pass over the spool.
+struct Flush<'a> {
+    spool: &'a Spool,
+    client: &'a Client,
+    include_stale: bool,
+    /// The endpoints of the client's server.
+    urls: Vec<String>,
+    /// The destinations that the server does not know. Retrying one event per destination is enough to find out.
+    unknown_destinations: BTreeSet<String>,
+    result: FlushResult,
+}
+
+impl Flush<'_> {
+    async fn process(&mut self, id: &str, entry: &Entry) -> Result<(), Error> {
         let is_destination_unknown =
-            entry.destination().is_some_and(|destination| result.unknown_destinations.contains(destination));
-        if !entry.is_for(&urls) {
-            result.other_servers += 1;
-        } else if entry.is_stale(client.clock().now()) && !include_stale {
-            result.stale += usize::from(entry.rejected.is_none());
-            result.record_skipped(&file.id, &entry);
-        } else if result.error.is_some() {
-            result.remaining += 1;
+            entry.destination().is_some_and(|destination| self.unknown_destinations.contains(destination));
+        if !entry.is_for(&self.urls) {
+            self.result.other_servers += 1;
+        } else if entry.is_stale(self.client.clock().now()) && !self.include_stale {
+            self.result.stale += usize::from(entry.rejected.is_none());
+            self.result.skipped_resolves.add(id, entry);
+        } else if self.result.error.is_some() {
+            self.result.remaining += 1;
         } else if entry.is_retried && is_destination_unknown {
-            result.retried_later += 1;
-            result.record_skipped(&file.id, &entry);
+            self.result.retried_later += 1;
+            self.result.skipped_resolves.add(id, entry);
         } else {
-            send(spool, client, &file.id, &entry, &mut result).await?;
+            self.send(id, entry).await?;
         }
+        Ok(())
     }
-    Ok(result)
-}
 
-async fn send(
-    spool: &Spool,
-    client: &Client,
-    id: &str,
-    entry: &Entry,
-    result: &mut FlushResult,
-) -> Result<(), Error> {
-    // The second part of the file's ID is the event ID.
-    let event_id = id.split_once('-').map_or(id, |(_, id)| id);
-    match events::enqueue(client, event_id, &entry.event).await {
-        Ok(_) => {
-            result.record_sent(spool, &entry.event)?;
-            spool.remove(id)?;
-            result.sent += 1;
-        }
-        // The event did not cause these errors, so keep it queued. The failure may be temporary, or the response
-        // may have come from the wrong server.
-        Err(error @ (crate::Error::InvalidResponse { .. } | crate::Error::Setup(_))) => stop(result, error),
-        Err(error) if error.is_unavailable() => stop(result, error),
-        // Looking up the event's service requires a valid token. Leave the event queued so that a later command
-        // with a valid token can send it.
-        Err(error @ crate::Error::Auth { .. }) if entry.event.get(events::SERVICE_FIELD).is_some() => {
-            result.remaining += 1;
-            result.token_error = Some(error);
-            result.record_skipped(id, entry);
-        }
-        Err(error) => {
-            let is_retried = error.is_unknown_routing_key() || matches!(error, crate::Error::NotFound { .. });
-            if is_retried {
-                result.retried_later += 1;
-                result.record_skipped(id, entry);
-                result.unknown_destinations.extend(entry.destination().map(str::to_owned));
+    async fn send(&mut self, id: &str, entry: &Entry) -> Result<(), Error> {
+        // The second part of the file's ID is the event ID.
+        let event_id = id.split_once('-').map_or(id, |(_, id)| id);
+        match events::enqueue(self.client, event_id, &entry.event).await {
+            Ok(_) => {
+                let outdated = self.result.skipped_resolves.set_aside_outdated(self.spool, &entry.event)?;
+                self.result.outdated.extend(outdated);
+                self.spool.remove(id)?;
+                self.result.sent += 1;
             }
-            let reason = error.to_string();
-            spool.reject(id, Some(&Entry { is_retried, ..entry.clone() }), &reason)?;
-            if entry.rejected.as_ref() != Some(&reason) {
-                let key = entry.event["dedup_key"].as_str().unwrap_or(id).to_owned();
-                result.rejected.push((key, reason));
+            // The event did not cause these errors, so keep it queued. The failure may be temporary, or the response
+            // may have come from the wrong server.
+            Err(error @ (crate::Error::InvalidResponse { .. } | crate::Error::Setup(_))) => self.stop(error),
+            Err(error) if error.is_unavailable() => self.stop(error),
+            // Leave the event queued, so that a later command with a valid token can send it.
+            Err(error @ crate::Error::Auth { .. }) if entry.needs_token() => {
+                self.result.remaining += 1;
+                self.result.token_error = Some(error);
+                self.result.skipped_resolves.add(id, entry);
             }
+            Err(error) => self.reject(id, entry, &error)?,
         }
+        Ok(())
     }
-    Ok(())
-}
 
-fn stop(result: &mut FlushResult, error: crate::Error) {
-    result.remaining += 1;
-    result.error = Some(error);
+    fn reject(&mut self, id: &str, entry: &Entry, error: &crate::Error) -> Result<(), Error> {
+        let is_retried = error.is_unknown_routing_key() || matches!(error, crate::Error::NotFound { .. });
+        if is_retried {
+            self.result.retried_later += 1;
+            self.result.skipped_resolves.add(id, entry);
+            self.unknown_destinations.extend(entry.destination().map(str::to_owned));
+        }
+        let reason = error.to_string();
+        self.spool.reject(id, Some(&Entry { is_retried, ..entry.clone() }), &reason)?;
+        if entry.rejected.as_ref() != Some(&reason) {
+            let key = entry.event["dedup_key"].as_str().unwrap_or(id).to_owned();
+            self.result.rejected.push((key, reason));
+        }
+        Ok(())
+    }
+
+    fn stop(&mut self, error: crate::Error) {
+        self.result.remaining += 1;
+        self.result.error = Some(error);
+    }
 }

@@ -17,7 +17,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-pub use flush::{FlushResult, flush};
+pub use flush::{FlushResult, SkippedResolves, flush};
 pub use lock::Lock;
 pub use retry::{BACKOFF, BackgroundLock, Progress};
 
@@ -76,6 +76,11 @@ impl Entry {
     /// Whether the event is addressed to at least one of these endpoints.
     pub fn is_for(&self, urls: &[String]) -> bool {
         self.urls.iter().any(|url| urls.contains(url))
+    }
+
+    /// Whether the event names a service, whose routing key has to be looked up.
+    pub fn needs_token(&self) -> bool {
+        self.event.get(SERVICE_FIELD).is_some()
     }
 
     /// Returns the routing key, service name or heartbeat key that the event is addressed to.
@@ -137,10 +142,16 @@ impl Spool {
         Ok(self.ids(&dir)?.into_iter().map(|id| self.read(&dir, id)).collect())
     }
 
-    /// Returns the queued events and the rejected ones that are retried, in order.
-    fn unsent(&self) -> Result<Vec<SpooledEvent>, Error> {
+    /// Returns the rejected events that are retried, in order.
+    fn retried(&self) -> Result<Vec<SpooledEvent>, Error> {
         let mut events = self.rejected()?;
         events.retain(|file| file.entry.as_ref().is_ok_and(|entry| entry.is_retried));
+        Ok(events)
+    }
+
+    /// Returns the queued and the retried events, in order.
+    fn unsent(&self) -> Result<Vec<SpooledEvent>, Error> {
+        let mut events = self.retried()?;
         events.extend(self.list()?);
         events.sort_by(|one, other| one.id.cmp(&other.id));
         // A crash can leave an event in both directories.

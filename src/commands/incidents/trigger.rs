@@ -196,7 +196,7 @@ pub(crate) async fn send_or_spool(
     let reason = if flushed.can_send() {
         match events::enqueue(client, &id, &event).await {
             Ok(response) => {
-                session.record_sent(flushed, &event);
+                session.record_sent(&event, flushed.skipped_resolves);
                 return Ok((Exit::Ok, response));
             }
             Err(error) if error.is_unavailable() && !delivery.no_spool => escape(&error.to_string()),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use pd_base::text::count_of;
 use pd_client::Client;
-use pd_client::spool::{self, Entry, FlushResult, Spool};
+use pd_client::spool::{self, Entry, FlushResult, SkippedResolves, Spool};
 use serde_json::Value;
 
 use super::Session;
@@ -57,14 +57,13 @@ impl Session {
         }
     }
 
-    /// Records that a new event was sent directly, ahead of any events that `flushed` has skipped.
-    pub(crate) fn record_sent(&mut self, mut flushed: FlushResult, event: &Value) {
-        flushed.outdated.clear();
+    /// Records that a new event was sent directly, ahead of the resolves that a flush has skipped.
+    pub(crate) fn record_sent(&mut self, event: &Value, mut overtaken: SkippedResolves) {
         let Ok(spool) = self.spool() else { return };
-        if let Err(error) = flushed.record_sent(&spool, event) {
-            self.out.warn(&format!("cannot set aside an outdated resolve: {error}"));
+        match overtaken.set_aside_outdated(&spool, event) {
+            Ok(dedup_keys) => self.report_outdated(&dedup_keys),
+            Err(error) => self.out.warn(&format!("cannot set aside an outdated resolve: {error}")),
         }
-        self.report_outdated(&flushed.outdated);
     }
 
     fn report_outdated(&mut self, dedup_keys: &[String]) {

@@ -184,11 +184,11 @@ async fn flush(session: &mut Session, spool: &Spool) -> anyhow::Result<FlushResu
 /// that need another token. To keep them in order, the newest token comes first, since it is the likeliest to work.
 fn one_per_credential(mut entries: Vec<Entry>) -> Vec<Entry> {
     entries.reverse();
-    entries.sort_by_key(|entry| !needs_token(entry));
+    entries.sort_by_key(|entry| !entry.needs_token());
     let mut selected: Vec<Entry> = Vec::new();
     for entry in entries {
         let covers_entry = |other: &Entry| {
-            entry.is_for(&other.urls) && (!needs_token(&entry) || entry.context == other.context)
+            entry.is_for(&other.urls) && (!entry.needs_token() || entry.context == other.context)
         };
         if !selected.iter().any(covers_entry) {
             selected.push(entry);
@@ -197,14 +197,9 @@ fn one_per_credential(mut entries: Vec<Entry>) -> Vec<Entry> {
     selected
 }
 
-/// Whether the event names a service, whose routing key has to be looked up.
-fn needs_token(entry: &Entry) -> bool {
-    entry.event.get(pd_client::events::SERVICE_FIELD).is_some()
-}
-
 /// Resolves the server that an event is addressed to, with a token if the event needs one.
 fn target(session: &Session, entry: &Entry) -> anyhow::Result<Target> {
-    let needs_token = needs_token(entry);
+    let needs_token = entry.needs_token();
     let (selected_context, selected_urls) = session.explicit_target()?;
     let is_same_server =
         |urls: &[url::Url]| entry.is_for(&urls.iter().map(ToString::to_string).collect::<Vec<_>>());
