@@ -280,14 +280,20 @@ impl<'a> Simulator<'a> {
     /// Returns an outcome for each claim. Every message on a configured channel is accepted immediately.
     fn outcomes(&self, facts: &[notify::Fact]) -> Vec<notify::input::Input> {
         let outcome = |fact: &notify::Fact| {
-            let notify::Fact::NotificationsClaimed { ids, process, .. } = fact else { return None };
+            let notify::Fact::NotificationsClaimed { ids, process, deadline, .. } = fact else { return None };
             let message = self.notify.notifications.get(ids.first()?)?;
             let outcome = if self.channels.contains(&message.contact.channel) {
                 AttemptOutcome::sent("")
             } else {
                 AttemptOutcome::Permanent { reason: Arc::from("no provider is configured for this channel") }
             };
-            Some(notify::input::Input::Outcome { ids: ids.clone(), process: *process, outcome, jitter: 0 })
+            Some(notify::input::Input::Outcome {
+                ids: ids.clone(),
+                process: *process,
+                deadline: *deadline,
+                outcome,
+                jitter: 0,
+            })
         };
         facts.iter().filter_map(outcome).collect()
     }

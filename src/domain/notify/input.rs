@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
 use uuid::Uuid;
 
 use crate::fact::Fact as IncidentsFact;
@@ -40,6 +41,8 @@ pub enum Input {
         ids: Vec<NotificationId>,
         /// The process that claimed them. Outcomes from any other process are ignored.
         process: Uuid,
+        /// The deadline of the claim, which tells it apart from the process's later claims.
+        deadline: Timestamp,
         outcome: AttemptOutcome,
         /// 64 random bits, used to jitter the delay before the next attempt.
         jitter: u64,

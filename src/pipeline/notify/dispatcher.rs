@@ -203,7 +203,7 @@ impl SendQueues {
     }
 }
 
-/// An [`Input::Outcome`], with the deadline that identifies its claim.
+/// The fields of an [`Input::Outcome`].
 #[derive(Clone)]
 pub struct Outcome {
     pub(crate) ids: Vec<NotificationId>,
@@ -214,8 +214,8 @@ pub struct Outcome {
 }
 
 impl From<Outcome> for Input {
-    fn from(Outcome { ids, process, outcome, jitter, .. }: Outcome) -> Self {
-        Self::Outcome { ids, process, outcome, jitter }
+    fn from(Outcome { ids, process, deadline, outcome, jitter }: Outcome) -> Self {
+        Self::Outcome { ids, process, deadline, outcome, jitter }
     }
 }
 

@@ -24,14 +24,8 @@ impl RecentOutcomes {
         self.0.push_back(outcome);
     }
 
-    /// Removes the outcomes for a local state, and returns them newest first. Those of earlier attempts are left out, because they
-    /// would end the attempt in progress.
+    /// Removes the outcomes for a local state, and returns them newest first.
     pub(super) fn take_current(&mut self, local: &State, now: Timestamp) -> Vec<Input> {
-        let deadlines: BTreeMap<_, _> = local.open_claims().map(|claim| (claim.id, claim.deadline)).collect();
-        let without_earlier_attempts = |mut outcome: Outcome| {
-            outcome.ids.retain(|id| deadlines.get(id).is_none_or(|current| *current <= outcome.deadline));
-            Input::from(outcome)
-        };
         // The claim of an unsent message may still arrive from a peer, and would otherwise have to expire.
         let (waiting, current) = self.0.drain(..).partition(|kept| {
             matches!(kept.outcome, AttemptOutcome::NotTried { .. })
@@ -39,7 +33,7 @@ impl RecentOutcomes {
                 && !kept.ids.iter().all(|id| local.notifications.contains_key(id))
         });
         self.0 = waiting;
-        current.into_iter().rev().map(without_earlier_attempts).collect()
+        current.into_iter().rev().map(Input::from).collect()
     }
 
     /// Removes the outcomes of claims that recovery has renumbered, and returns them with the new IDs.

@@ -162,9 +162,9 @@ impl MessageChecks {
         for open in &transfer.pages {
             for (index, notification) in open.page.open.iter().zip(&open.notifications) {
                 let Progress::Claimed { process, deadline } = notification.progress else { continue };
-                if let Some(claim) = self.claims.get_mut(&(NotificationId::new(open.id, *index), process)) {
-                    *claim = Arc::new(Claim { ids: claim.ids.clone(), deadline, seq });
-                }
+                let id = NotificationId::new(open.id, *index);
+                let ids = self.claims.get(&(id, process)).map_or_else(|| vec![id], |claim| claim.ids.clone());
+                self.claims.insert((id, process), Arc::new(Claim { ids, deadline, seq }));
             }
         }
     }

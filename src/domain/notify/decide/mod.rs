@@ -53,8 +53,9 @@ pub fn decide_within(state: &State, inputs: &[Input], now: Timestamp, budget: Bu
     for input in inputs {
         match input {
             Input::Incidents(fact) => draft.incident_fact(fact),
-            Input::Outcome { ids, process, outcome, jitter: chance } => {
-                draft.outcome(ids, *process, outcome, *chance);
+            Input::Outcome { ids, process, deadline, outcome, jitter } => {
+                let ids = draft.still_claimed(ids, *process, *deadline);
+                draft.outcome(ids, outcome, *jitter);
             }
             Input::ProcessFailed { process } => draft.release_claims(*process),
             Input::Capacity { .. } | Input::CapacityFor { .. } => {}

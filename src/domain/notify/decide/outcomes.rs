@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pd_base::mutants::{self, Mutant};
+use pd_base::time::Timestamp;
 use uuid::Uuid;
 
 use super::{Draft, retry};
@@ -24,20 +25,27 @@ use crate::notify::state::Progress;
 use crate::user::Channel;
 
 impl Draft {
-    /// Handles an outcome reported by the process that claimed these notifications.
-    pub(super) fn outcome(
-        &mut self,
+    /// Returns the notifications that are still held by the claim that `process` made with this deadline. A later
+    /// claim belongs to another attempt, which would be sent twice if an earlier failure released it.
+    pub(super) fn still_claimed(
+        &self,
         ids: &[NotificationId],
         process: Uuid,
-        outcome: &AttemptOutcome,
-        jitter: u64,
-    ) {
-        let claimed = |id: &NotificationId| {
-            let message = self.state.notifications.get(id);
-            message
-                .is_some_and(|m| matches!(m.progress, Progress::Claimed { process: by, .. } if by == process))
-        };
-        let ids: Vec<_> = ids.iter().copied().filter(claimed).collect();
+        deadline: Timestamp,
+    ) -> Vec<NotificationId> {
+        let is_held =
+            |id: &NotificationId| match self.state.notifications.get(id).map(|message| message.progress) {
+                // A claim's deadline moves earlier when the clock is set back.
+                Some(Progress::Claimed { process: holder, deadline: current }) => {
+                    holder == process && current <= deadline
+                }
+                Some(Progress::Planned) | None => false,
+            };
+        ids.iter().copied().filter(is_held).collect()
+    }
+
+    /// Handles the outcome of claimed notifications.
+    pub(super) fn outcome(&mut self, ids: Vec<NotificationId>, outcome: &AttemptOutcome, jitter: u64) {
         self.note_outcome(&ids, outcome);
         match outcome {
             AttemptOutcome::Sent { receipt, failover } => {

@@ -58,6 +58,11 @@ fn page_id(n: u64) -> PageId {
     PageId::new(0, n)
 }
 
+/// Returns an outcome for the process's latest claim, whatever its deadline is.
+fn latest_outcome(ids: Vec<NotificationId>, process: Uuid, outcome: AttemptOutcome, jitter: u64) -> Input {
+    Input::Outcome { ids, process, deadline: Timestamp::MAX, outcome, jitter }
+}
+
 /// Builds page `n`. The page is about incident `n`, belongs to service `n % 10`, and goes to user `n / 1000`.
 fn paged(n: u64, at: Timestamp, steps: &[(u64, Channel)], spare: &[Channel]) -> UserPaged {
     let user_n = n / 1_000;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pd_base::time::Timestamp;
 use uuid::Uuid;
 
 use crate::command::{
@@ -24,6 +25,7 @@ use crate::notify::state::State;
 use crate::on_call::cover::Offer;
 use crate::span::Span;
 use crate::system::activity::{Activity, Disruption, DisruptionKind};
+use crate::system::clock_step::ClockStep;
 use crate::system::outage::Reservation;
 use crate::user::consent::Address;
 use crate::user::{Channel, Occasion, Role, Urgency};
@@ -37,6 +39,8 @@ pub(crate) struct Scenario {
     /// The provider's response to every message. The receipt is filled in separately for each message. `None`
     /// simulates a process that is killed while sending.
     outcome: Option<AttemptOutcome>,
+    /// The responses that a slow provider has not given yet. `None` if it responds immediately.
+    delayed_outcomes: Option<Vec<NotifyInput>>,
     /// Number of messages sent. Each message's receipt is its number, starting from 1.
     sent: usize,
     /// Replies that users have sent, but that the server has not read yet.
@@ -61,6 +65,7 @@ impl Scenario {
             notify: State::default(),
             facts_read: 0,
             outcome,
+            delayed_outcomes: None,
             sent: 0,
             unread,
             replies,
@@ -71,7 +76,10 @@ impl Scenario {
 
     /// Decides until neither stage has anything left to do.
     fn settle(&mut self) {
-        let mut inputs = Vec::new();
+        self.settle_after(Vec::new());
+    }
+
+    fn settle_after(&mut self, mut inputs: Vec<NotifyInput>) {
         loop {
             inputs.extend(
                 self.world.log[self.facts_read..]
@@ -87,20 +95,24 @@ impl Scenario {
                 return;
             }
             for fact in &decision.facts {
-                let notify::Fact::NotificationsClaimed { ids, process, .. } = fact else { continue };
+                let notify::Fact::NotificationsClaimed { ids, process, deadline, .. } = fact else {
+                    continue;
+                };
                 self.sent += 1;
                 let outcome = self.outcome.clone().map(|outcome| match outcome {
                     AttemptOutcome::Sent { .. } => AttemptOutcome::sent(self.sent.to_string()),
                     failure => failure,
                 });
                 let ids = ids.clone();
-                let process = *process;
-                inputs.extend(outcome.map(|outcome| NotifyInput::Outcome {
+                let (process, deadline) = (*process, *deadline);
+                let input = outcome.map(|outcome| NotifyInput::Outcome {
                     ids,
                     process,
+                    deadline,
                     outcome,
                     jitter: 0,
-                }));
+                });
+                self.delayed_outcomes.as_mut().unwrap_or(&mut inputs).extend(input);
             }
             self.world.decide(&decision.facts.into_iter().map(Input::Notify).collect::<Vec<_>>());
         }
@@ -175,6 +187,19 @@ impl Scenario {
             "over" => self.send_event(EventAction::Resolve, rest),
             "wait" => self.wait(rest.parse().unwrap()),
             "killed" => self.outcome = None,
+            "slow" => self.delayed_outcomes = Some(Vec::new()),
+            "responded" => {
+                let outcomes = self.delayed_outcomes.take().unwrap();
+                self.settle_after(outcomes);
+            }
+            "clock-back" => {
+                let step = ClockStep {
+                    back_by: Duration::from_secs(rest.parse().unwrap()),
+                    correct_until: Timestamp::EPOCH,
+                };
+                self.world.now = self.world.now.minus(step.back_by);
+                self.world.decide(&[Input::ClockSetBack(step)]);
+            }
             "refused" => self.outcome = Some(AttemptOutcome::Permanent { reason: "no".into() }),
             "restore" => _ = self.world.decide(&[Input::Restored]),
             // Reverts the state to what format 5 stored. The next decision migrates it.

@@ -68,12 +68,13 @@ impl Installation {
             let decision = decide(&self.notify, &inputs, now);
             self.notify = decision.state;
             for fact in &decision.facts {
-                if let notify::Fact::NotificationsClaimed { ids, process, .. } = fact {
+                if let notify::Fact::NotificationsClaimed { ids, process, deadline, .. } = fact {
                     let receipt = self.accept(ids[0]);
                     let outcome = AttemptOutcome::sent(receipt);
                     outcomes.push(NotifyInput::Outcome {
                         ids: ids.clone(),
                         process: *process,
+                        deadline: *deadline,
                         outcome,
                         jitter: 0,
                     });

@@ -4,7 +4,7 @@
 use super::*;
 
 fn outcome(id: &str, outcome: AttemptOutcome) -> Input {
-    Input::Outcome { ids: parse(id), process: US, outcome, jitter: 0 }
+    latest_outcome(parse(id), US, outcome, 0)
 }
 
 #[test]

@@ -140,7 +140,7 @@ impl Model {
                     AttemptOutcome::Sent { .. } => AttemptOutcome::sent(format!("r{}", self.outcomes)),
                     other => other,
                 };
-                Input::Outcome { ids, process, outcome, jitter: 12_345 }
+                latest_outcome(ids, process, outcome, 12_345)
             }
             Op::Undelivered(index) => {
                 let known = (!self.receipts.is_empty()).then(|| index.get(&self.receipts))?;
@@ -319,12 +319,7 @@ impl Model {
             let mut inputs: Vec<_> = self
                 .open
                 .values()
-                .map(|(process, ids)| Input::Outcome {
-                    ids: ids.clone(),
-                    process: *process,
-                    outcome: failed(),
-                    jitter: 0,
-                })
+                .map(|(process, ids)| latest_outcome(ids.clone(), *process, failed(), 0))
                 .collect();
             let channels = CHANNELS.map(|channel| (channel, 1_000)).to_vec();
             inputs.push(Input::Capacity { process: US, channels, excluded: Arc::default() });

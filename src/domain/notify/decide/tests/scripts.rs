@@ -11,6 +11,7 @@ mod team_posts;
 mod transfers;
 
 use super::*;
+use crate::notification::limits::CLAIM_DEADLINE;
 
 /// An input in short form.
 enum In {
@@ -19,6 +20,8 @@ enum In {
     Low(u64, &'static [(u64, Channel)]),
     Offer(Uuid, &'static [(Channel, usize)]),
     Outcome(&'static str, Uuid, AttemptOutcome),
+    /// The outcome of the claim that `US` made at this time, in seconds.
+    OutcomeOfClaimAt(f64, &'static str, AttemptOutcome),
     Incidents(IncidentsFact),
     Failed(Uuid),
 }
@@ -79,8 +82,10 @@ fn check_from(mut state: State, name: &str, drained: bool, script: Vec<(f64, Vec
                 Offer(process, room) => {
                     Input::Capacity { process, channels: room.to_vec(), excluded: Arc::default() }
                 }
-                In::Outcome(ids, process, outcome) => {
-                    Input::Outcome { ids: parse(ids), process, outcome, jitter: 700 }
+                In::Outcome(ids, process, outcome) => latest_outcome(parse(ids), process, outcome, 700),
+                In::OutcomeOfClaimAt(claimed_at, ids, outcome) => {
+                    let deadline = at(claimed_at).plus(CLAIM_DEADLINE);
+                    Input::Outcome { ids: parse(ids), process: US, deadline, outcome, jitter: 700 }
                 }
                 In::Incidents(fact) => Input::Incidents(fact),
                 In::Failed(process) => Input::ProcessFailed { process },

@@ -155,7 +155,7 @@ impl Installation {
     }
 
     fn send(&mut self, fact: &notify::Fact) -> Option<NotifyInput> {
-        let notify::Fact::NotificationsClaimed { ids, process, .. } = fact else { return None };
+        let notify::Fact::NotificationsClaimed { ids, process, deadline, .. } = fact else { return None };
         let mut outcome = self.outcome.clone();
         if let AttemptOutcome::Sent { receipt, .. } = &mut outcome {
             *receipt = ids[0].to_string().into();
@@ -169,7 +169,13 @@ impl Installation {
                 receipt: Arc::clone(receipt),
             });
         }
-        Some(NotifyInput::Outcome { ids: ids.clone(), process: *process, outcome, jitter: 0 })
+        Some(NotifyInput::Outcome {
+            ids: ids.clone(),
+            process: *process,
+            deadline: *deadline,
+            outcome,
+            jitter: 0,
+        })
     }
 
     /// Simulates the provider reporting the oldest unreported message as undelivered.

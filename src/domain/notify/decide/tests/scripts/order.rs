@@ -128,8 +128,7 @@ impl Phone {
         let claims: Vec<_> = claims.collect();
         for ids in claims.clone() {
             let outcome = self.outcome.clone();
-            self.state =
-                step(&self.state, &[Input::Outcome { ids, process: US, outcome, jitter: 0 }], now).state;
+            self.state = step(&self.state, &[latest_outcome(ids, US, outcome, 0)], now).state;
         }
         claims.iter().map(Vec::len).collect()
     }

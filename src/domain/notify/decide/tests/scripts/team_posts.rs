@@ -46,7 +46,7 @@ fn send(state: &mut State, seconds: f64, pages: Vec<UserPaged>, room: usize) -> 
         if let Fact::NotificationsClaimed { ids: claimed, .. } = fact {
             messages.push(claimed.iter().map(|id| id.page().n()).collect());
             let outcome = AttemptOutcome::sent("C1:1");
-            outcomes.push(Input::Outcome { ids: claimed, process: US, outcome, jitter: 0 });
+            outcomes.push(latest_outcome(claimed, US, outcome, 0));
         }
     }
     *state = step(&decision.state, &outcomes, at(seconds)).state;

@@ -14,12 +14,16 @@ fn unsent_copy(steps: &[(u64, Channel)]) -> In {
 fn unsent_copy_with_spare(steps: &[(u64, Channel)], spare: &[Channel]) -> In {
     let page = IncidentsFact::UserPaged(Box::new(paged(1, at(0.0), steps, spare)));
     let planned = step(&new_state(), &[Input::Incidents(page)], at(0.0)).state;
+    copy_from(&planned)
+}
+
+fn copy_from(state: &State) -> In {
     let number = IncidentNumber::new(1);
     In::Incidents(IncidentsFact::PagesTransferred(Box::new(PageTransfer {
         number,
         replaces: ReplacedPages::All,
         continued: vec![page_id(1)],
-        pages: open_pages(&planned, number),
+        pages: open_pages(state, number),
         pages_total: 1,
     })))
 }
@@ -89,6 +93,29 @@ fn sent_fallback_is_not_planned_again() {
                 200.0,
                 vec![unsent_copy_with_spare(&[(0, EMAIL)], &[SMS]), Offer(US, ROOM)],
                 "transfer; reached 1 unknown",
+            ),
+        ],
+    );
+}
+
+#[test]
+fn failure_from_before_the_outage_does_not_release_the_retry_in_progress() {
+    let refused = || AttemptOutcome::Retry { after: None, reason: "refused".into() };
+    let capacity = || Input::Capacity { process: US, channels: ROOM.to_vec(), excluded: Arc::default() };
+    let page = IncidentsFact::UserPaged(Box::new(paged(1, at(0.0), &[(0, EMAIL)], &[])));
+    let mut local = step(&new_state(), &[Input::Incidents(page), capacity()], at(0.0)).state;
+    local = step(&local, &[latest_outcome(parse("1-0"), US, refused(), 0)], at(1.0)).state;
+    local = step(&local, &[capacity()], at(20.0)).state;
+    check(
+        "the stage reads the first attempt's outcome only after the outage",
+        true,
+        vec![
+            (0.0, vec![Page(1, &[(0, EMAIL)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
+            (21.0, vec![copy_from(&local), In::OutcomeOfClaimAt(0.0, "1-0", refused())], "transfer"),
+            (
+                22.0,
+                vec![In::OutcomeOfClaimAt(20.0, "1-0", AttemptOutcome::sent("ok"))],
+                "sent 1-0; reached 1",
             ),
         ],
     );
