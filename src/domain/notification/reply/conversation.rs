@@ -143,18 +143,25 @@ impl Conversations {
 
     pub(crate) fn note(&mut self, note: &MessageNote) {
         self.notes = note.n;
-        if let Some(messages) = self.messages.get_mut(&note.user).filter(|_| !note.ends.is_empty()) {
-            let is_ended = |message: &Arc<SentMessage>| message.id.is_some_and(|id| note.ends.contains(&id));
-            if let Some(at) = messages.iter().rposition(is_ended) {
-                messages.remove(at);
-            }
-            if messages.is_empty() {
-                self.messages.remove(&note.user);
-            }
+        let ended = self.remove_message(note.user, &note.ends);
+        let Some(mut message) = note.message.clone() else { return };
+        // An outcome's time is derived from the claim's deadline, which moves when the clock is set back. The message
+        // must not appear older than it is, or a reply that was written before it would apply to it.
+        if let Some(claimed) = ended.filter(|claimed| claimed.at > message.at) {
+            Arc::make_mut(&mut message).at = claimed.at;
         }
-        if let Some(message) = &note.message {
-            self.add_message(note.user, Arc::clone(message));
+        self.add_message(note.user, message);
+    }
+
+    /// Removes the user's latest message that one of `ids` identifies.
+    fn remove_message(&mut self, user: UserId, ids: &[NotificationId]) -> Option<Arc<SentMessage>> {
+        let messages = self.messages.get_mut(&user).filter(|_| !ids.is_empty())?;
+        let index = messages.iter().rposition(|message| message.id.is_some_and(|id| ids.contains(&id)))?;
+        let removed = messages.remove(index);
+        if messages.is_empty() {
+            self.messages.remove(&user);
         }
+        Some(removed)
     }
 
     pub(crate) fn add_message(&mut self, user: UserId, message: Arc<SentMessage>) {

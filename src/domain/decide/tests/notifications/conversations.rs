@@ -137,6 +137,14 @@ fn snooze_or_escalate_reply_never_falls_back_to_earlier_page() {
 }
 
 #[test]
+fn delayed_reply_does_not_apply_to_later_message_when_clock_is_set_back() {
+    check(&[(
+        "page a; ann~: 4; wait 10; slow; trigger b; wait 5; clock-back 50; responded; wait 60; poll",
+        "[Acknowledged] [#1] = at",
+    )]);
+}
+
+#[test]
 fn reply_can_apply_to_message_whose_delivery_is_unconfirmed() {
     check(&[
         ("killed; trigger a; wait 5; ann: 4", "[Acknowledged] [#1] = a"),
