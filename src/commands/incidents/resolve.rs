@@ -136,6 +136,12 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let exit =
         send_events(session, &events.with_timeouts(single_attempt), &unavailable_keys, None, &args.delivery)
             .await?;
+    if exit == Exit::Spooled {
+        session.out.warn(
+            "this resolves only alerts that were sent with the same routing key; if the trigger had --service, \
+             also run `pd resolve --event KEY --service NAME`",
+        );
+    }
     match result.exit(false, true) {
         Exit::Ok => Ok(exit),
         failed => Ok(failed),

@@ -34,6 +34,7 @@ async fn spooled_events_are_sent_in_order_before_new_ones() {
     resolve event spooled: a
     ! warning: earlier events have not been accepted yet
     ! the event is spooled, not yet accepted; pd will send it when you run `pd spool flush` or any other command that reaches the server
+    ! warning: this resolves only alerts that were sent with the same routing key; if the trigger had --service, also run `pd resolve --event KEY --service NAME`
     = 8
     ");
     assert_eq!(files(&machine).len(), 3);
