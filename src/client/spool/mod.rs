@@ -19,7 +19,7 @@ use serde_json::Value;
 
 pub use flush::{FlushResult, SkippedResolves, flush};
 pub use lock::Lock;
-pub use retry::{BACKOFF, BackgroundLock, Progress};
+pub use retry::{BACKOFF, BackgroundLock, Progress, SenderId};
 
 use pd_base::clock::Clock;
 use pd_base::time::Timestamp;

@@ -6,7 +6,7 @@ use pd_base::clock::{Clock as _, SystemClock, within};
 use tokio::process::Command;
 
 use super::machine::Machine;
-use super::mock_server::MockServer;
+use super::mock_server::{MockServer, TOKEN};
 use crate::support::LIMIT;
 
 /// Parses the PID of the background process from the output of `pd spool`.
@@ -115,6 +115,22 @@ async fn unsendable_events_do_not_hold_up_one_with_a_valid_token() {
     let _sender = machine.command("spool retry").spawn().unwrap();
     wait_for("both events are delivered", async || (fake.event_lines().len() == 2).then_some(())).await;
     assert_eq!(fake.event_lines(), ["trigger c", "resolve c"]);
+}
+
+#[tokio::test]
+async fn running_sender_does_not_keep_another_token_from_being_used() {
+    let mut fake = MockServer::stopped();
+    let machine = Machine::with(&fake).env("PD_NO_BACKGROUND", "").env("PD_TOKEN", "revoked");
+    assert_eq!(machine.pd("trigger one -k a --service P000000").await.code, 8);
+    wait_for("the first sender starts", async || sender_pid(&machine.pd("spool").await.stderr)).await;
+    let machine = machine.env("PD_TOKEN", TOKEN);
+    assert_eq!(machine.pd("trigger two -k b --service P000000").await.code, 8);
+
+    fake.listen();
+    wait_for("both events are delivered", async || (fake.event_lines().len() == 2).then_some(())).await;
+    assert_eq!(fake.event_lines(), ["trigger a", "trigger b"]);
+    let spool_is_empty = async || (machine.pd("spool").await.stderr == "no queued events\n").then_some(());
+    wait_for("both senders exit", spool_is_empty).await;
 }
 
 #[tokio::test]

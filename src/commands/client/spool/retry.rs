@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use pd_client::contexts::{Context, Contexts, Prompting};
-use pd_client::spool::{self, BACKOFF, BackgroundLock, Entry, FlushResult, Progress, Spool};
+use pd_client::spool::{self, BACKOFF, BackgroundLock, Entry, FlushResult, Progress, SenderId, Spool};
 use pd_client::{Client, Target, Timeouts};
 
 use crate::error::Exit;
@@ -19,11 +19,14 @@ const HANDOVER_TIMEOUT: Duration = Duration::from_secs(1);
 const TOKEN_COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 /// The longest `Retry-After` delay that is honored.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(10 * 60);
+/// No background process is started while this many are running.
+const SENDERS_MAX: usize = 16;
 
 /// Retry queued events until the server accepts them
 ///
 /// Retries with backoff for as long as the queue contains an event less than a day old. `pd trigger` starts this
-/// command in the background unless PD_NO_BACKGROUND is set. Only one instance runs at a time.
+/// command in the background unless PD_NO_BACKGROUND is set. Only one instance runs at a time, plus one for each
+/// token that is not saved in a context.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = "Examples:\n  $ pd spool retry\n  $ pd spool retry --detach")]
 pub(crate) struct Retry {
@@ -43,9 +46,12 @@ pub(crate) fn start(session: &Session) -> bool {
     if env("PD_NO_BACKGROUND").is_some() {
         return false;
     }
-    let is_running = |spool: Spool| spool.progress().is_some();
-    if session.spool().is_ok_and(is_running) {
+    let (Ok(spool), Ok(sender)) = (session.spool(), sender_id(session)) else { return false };
+    if spool.is_running(&sender) {
         return true;
+    }
+    if spool.running_senders().len() >= SENDERS_MAX {
+        return false;
     }
     let spawn = || -> anyhow::Result<bool> {
         let mut command = Command::new(std::env::current_exe()?);
@@ -72,6 +78,14 @@ pub(crate) fn start(session: &Session) -> bool {
         Ok(command.status()?.success())
     };
     spawn().unwrap_or(false)
+}
+
+/// Returns the sender that has this command's credentials.
+fn sender_id(session: &Session) -> anyhow::Result<SenderId> {
+    let Some(token) = session.token()? else { return Ok(SenderId::default()) };
+    let (context, urls) = session.explicit_target()?;
+    let server: Vec<_> = context.into_iter().chain(urls.iter().map(ToString::to_string)).collect();
+    Ok(SenderId::with_token(&server.join(","), token.reveal()))
 }
 
 /// Respawns the command as an independent process. The new process runs in its own session, so it keeps running
@@ -117,11 +131,12 @@ fn without_inherited(program: &Path) -> Command {
 /// Sends events until none are left that can be sent automatically.
 pub(crate) async fn run(session: &mut Session) -> anyhow::Result<Exit> {
     let spool = session.spool()?;
+    let sender = sender_id(session)?;
     let clock = session.clock().clone();
     // Check the spool again after releasing the lock. Another command may have queued an event while this process
     // held the lock. That command would not have started a background process, so this process must send the event.
     while !spool.due(session.now())?.is_empty() {
-        let Some(lock) = spool.lock_background(HANDOVER_TIMEOUT, &*clock).await? else {
+        let Some(lock) = spool.lock_background(&sender, HANDOVER_TIMEOUT, &*clock).await? else {
             session
                 .out
                 .note("another process is already sending queued events; run `pd spool` to see its progress");
@@ -232,15 +247,20 @@ fn target(session: &Session, entry: &Entry) -> anyhow::Result<Target> {
     Ok(target)
 }
 
-/// Describes the state of the background process, or returns `None` if it is not running.
+/// Describes the state of the background processes, or returns `None` if none is running.
 pub fn describe_progress(session: &Session, spool: &Spool) -> Option<String> {
-    let Some(progress) = spool.progress()? else {
-        return Some("a background process is sending queued events".to_owned());
-    };
+    let senders = spool.running_senders();
+    let descriptions: Vec<_> =
+        senders.iter().map(|progress| describe_sender(session, progress.as_ref())).collect();
+    (!descriptions.is_empty()).then(|| descriptions.join("; "))
+}
+
+fn describe_sender(session: &Session, progress: Option<&Progress>) -> String {
+    let Some(progress) = progress else { return "a background process is sending queued events".to_owned() };
     let wait = progress.next_at.since(session.now()).as_secs();
     let why =
         if progress.error.is_empty() { String::new() } else { format!(": {}", escape(&progress.error)) };
     let times =
         if progress.attempts == 1 { "once".to_owned() } else { format!("{} times", progress.attempts) };
-    Some(format!("process {} has tried {times} and will retry in {wait} s{why}", progress.pid))
+    format!("process {} has tried {times} and will retry in {wait} s{why}", progress.pid)
 }
