@@ -21,10 +21,10 @@ const MONOTONIC_STEP: Duration = Duration::from_millis(333);
 const PURGE_JOBS: [&str; 4] = ["incidents journal", "notify journal", "doors", "archiving"];
 /// One to finish the round in progress, and a whole one.
 const PURGE_ROUNDS: u64 = 2;
-/// On Cassandra, a round has dozens of steps. On a busy machine, each takes seconds, because the clock moves during it.
+/// On Cassandra, a round has dozens of steps, and each is followed by a rest.
 const PURGE_TIMEOUT: Duration = Duration::from_mins(20);
-/// How long the clock is held, in real time, for a job's step that may be waiting for the database.
-const STEP_WAIT: Duration = Duration::from_millis(100);
+/// How often to check whether a job's round has ended.
+const ROUND_POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Number of starts per measurement. The fastest one counts, because a busy machine only ever adds time.
 const STARTS: usize = 5;
 
@@ -37,8 +37,6 @@ pub(crate) struct Server {
 struct PurgeProgress {
     /// Completed rounds of each of [`PURGE_JOBS`].
     rounds: [u64; PURGE_JOBS.len()],
-    /// Completed steps of all jobs, which take turns.
-    steps: u64,
     is_in_round: bool,
 }
 
@@ -87,21 +85,17 @@ impl Server {
         // The server only replaces an intake journal that has been quiet for 30 s.
         self.rig.advance_clock(Duration::from_secs(31));
         let before = self.purge_progress();
-        let stopwatch = SystemClock::new();
-        let mut steps_at_last_move = before.steps;
-        let mut moved_at = Duration::ZERO;
         let has_caught_up = poll_gently(PURGE_TIMEOUT, || {
-            // A job rests ten times as long as its step took, so avoid moving the clock during one.
             if runnable_threads(self.rig.pid()) > 0 {
                 return false;
             }
             let progress = self.purge_progress();
-            // A step that waits for the database keeps no thread busy.
-            let may_be_in_step = progress.is_in_round && progress.steps == steps_at_last_move;
-            if !may_be_in_step || stopwatch.monotonic() - moved_at > STEP_WAIT {
+            // Rounds run in real time. Moving the clock would make the steps look slow and the server busy, and the
+            // job would rest 40 times as long as the clock had moved.
+            if progress.is_in_round {
+                std::thread::sleep(ROUND_POLL_INTERVAL);
+            } else {
                 self.rig.advance_monotonic_clock(MONOTONIC_STEP);
-                steps_at_last_move = progress.steps;
-                moved_at = stopwatch.monotonic();
             }
             progress.rounds.iter().zip(before.rounds).all(|(rounds, before)| *rounds >= before + PURGE_ROUNDS)
         });
@@ -115,7 +109,6 @@ impl Server {
         let purge_jobs = PURGE_JOBS.map(|name| jobs.iter().find(|job| job["name"] == name).unwrap());
         PurgeProgress {
             rounds: purge_jobs.map(|job| job["rounds"].as_u64().unwrap()),
-            steps: jobs.iter().map(|job| job["steps"].as_u64().unwrap()).sum(),
             is_in_round: purge_jobs.iter().any(|job| job["next_round_at"].is_null()),
         }
     }
