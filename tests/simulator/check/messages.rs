@@ -78,7 +78,8 @@ impl MessageChecks {
     }
 
     /// Records the pages that were taken over after a database outage.
-    pub(super) fn record_transfer(&mut self, transfer: &PageTransfer) {
+    pub(super) fn record_transfer(&mut self, transfer: &PageTransfer, seq: Seq) {
+        self.record_transferred_claims(transfer, seq);
         for open in &transfer.pages {
             if self.paged.insert(open.id, (open.page.number, open.page.at)).is_none() {
                 self.planned.insert(open.id);
@@ -158,6 +159,7 @@ impl MessageChecks {
     }
 
     /// A message that was claimed again during a database outage may be sent just after it, under the new deadline.
+    /// That can happen as soon as the incidents stage has stored the transfer, before the notify stage applies it.
     fn record_transferred_claims(&mut self, transfer: &PageTransfer, seq: Seq) {
         for open in &transfer.pages {
             for (index, notification) in open.page.open.iter().zip(&open.notifications) {

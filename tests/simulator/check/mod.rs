@@ -262,7 +262,7 @@ impl Checker {
                 Fact::EventsPublished { to, events, first, at } => {
                     self.messages.record_published(to.len(), events, *first, *at)
                 }
-                Fact::PagesTransferred(transfer) => self.messages.record_transfer(transfer),
+                Fact::PagesTransferred(transfer) => self.messages.record_transfer(transfer, seq),
                 Fact::IncidentOpened(_) => self.tally.incidents += 1,
                 Fact::AnswerDecided(_) => self.tally.replies += 1,
                 _ => {}
