@@ -187,6 +187,27 @@ fn app_with_javascript_handles_live_updates_shortcuts_and_outages() {
 }
 
 #[test]
+fn live_update_does_not_swallow_a_tap() {
+    let browser = &mut Chromium::start();
+    let office = office();
+    sign_in_as_bob(&office, browser);
+    office.trigger("shop", "disk full");
+    browser.see("disk full");
+    browser.open(&office.url("/app/incidents/1"));
+    browser.press_while("More…", |browser| {
+        office.run("pd ack 1");
+        browser.evaluate(
+            "new Promise((refreshed) => {
+                new MutationObserver(() => refreshed(true)).observe(document.querySelector('#pulse'), {childList: true});
+                document.dispatchEvent(new Event('visibilitychange'));
+            })",
+        );
+    });
+    assert_eq!(browser.evaluate("document.querySelector('#menu').open"), true);
+    browser.wait_for("document.querySelector('#head .state').innerText.includes('Acknowledged')");
+}
+
+#[test]
 fn acknowledge_button_does_not_move_when_confirmation_is_required() {
     let browser = &mut Chromium::start();
     // Hide the scrollbars, because on a real phone they take up no space.

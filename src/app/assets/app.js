@@ -13,6 +13,8 @@ const SETTLE_MS = 600;
 const { body } = document;
 const root = body.dataset.root ?? '';
 let [heardAt, renderedAt, touchedAt, movedAt] = [Date.now(), Date.now(), Date.now(), 0];
+/** When the finger or mouse button went down, or 0 if it is up. */
+let pressedAt = 0;
 /** The version of the server's state that is shown. */
 let shown = '0';
 /** The latest page, whose new rows may still wait. */
@@ -99,7 +101,8 @@ async function refresh(mayMove) {
     const html = await answer.text();
     if (asked !== generation) return;
     if (answer.status === 200) [latest, shown, renderedAt] = [parse(html), answer.headers.get('pd-shown') ?? '0', Date.now()];
-    update(mayMove || Date.now() - touchedAt > IDLE_MS);
+    // A tap is lost if its control is replaced before the finger lifts.
+    if (Date.now() - pressedAt > IDLE_MS) update(mayMove || Date.now() - touchedAt > IDLE_MS);
     // A server that is busy for a moment is not away.
     if (answer.ok || Date.now() - heardAt > STALE_MS) showConnection(answer.ok, answer.status === 429 ? 'pd is busy' : undefined);
   } catch {
@@ -247,6 +250,8 @@ if (location.hash === '#now') document.querySelector('form[data-at-once]')?.clos
 if (body.classList.contains('app')) {
   document.addEventListener('keydown', takeKey);
   for (const name of ['pointerdown', 'pointermove', 'keydown', 'scroll']) addEventListener(name, () => (touchedAt = Date.now()));
+  addEventListener('pointerdown', ({ button }) => (pressedAt = button === 0 ? Date.now() : 0));
+  for (const name of ['pointerup', 'pointercancel']) addEventListener(name, () => (pressedAt = 0));
   document.addEventListener('click', takeClick);
   document.addEventListener('change', syncSelection);
   document.addEventListener('submit', (event) => {

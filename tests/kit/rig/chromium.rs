@@ -167,6 +167,12 @@ impl Chromium {
     /// covers the control.
     #[track_caller]
     pub fn press(&mut self, name: &str) {
+        self.press_while(name, |_| {});
+    }
+
+    /// Like [`Self::press`], but runs `action` while the mouse button is down.
+    #[track_caller]
+    pub fn press_while(&mut self, name: &str, action: impl FnOnce(&mut Self)) {
         let point = self.wait_for(&format!(
             "(() => {{
                 const all = [...document.querySelectorAll('button, summary, a:not(svg a), input')].filter((it) => it.checkVisibility());
@@ -177,11 +183,11 @@ impl Chromium {
             }})()",
             json!(name)
         ));
-        for kind in ["mousePressed", "mouseReleased"] {
-            let event =
-                json!({"type": kind, "x": point[0], "y": point[1], "button": "left", "clickCount": 1});
-            self.call("Input.dispatchMouseEvent", event);
-        }
+        let event =
+            |kind| json!({"type": kind, "x": point[0], "y": point[1], "button": "left", "clickCount": 1});
+        self.call("Input.dispatchMouseEvent", event("mousePressed"));
+        action(self);
+        self.call("Input.dispatchMouseEvent", event("mouseReleased"));
     }
 
     /// Fills in the first visible field with this name. For a dropdown, selects the option that starts with `text`.
