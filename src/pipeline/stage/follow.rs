@@ -22,6 +22,10 @@ const READER_INTERVAL: Duration = Duration::from_millis(5);
 /// An append takes about as long as this many reads, because it is a conditional write and may need a check first.
 const READS_PER_APPEND: u32 = 4;
 
+/// How long a timer may be overdue while the active process is working, but has not reached the timer by its own
+/// clock. This covers the allowed clock skew and a slow append. A clock that is further behind must not delay pages.
+const TIMER_GRACE: Duration = Duration::from_secs(5);
+
 /// What this process knows about the work of other processes. All times are monotonic.
 pub(super) struct Following {
     /// Durations of the latest reads of the stage's journal.
@@ -155,6 +159,11 @@ impl<S: Stage> Loop<S> {
             peer_settings.dead_peers.record_alive(entry.writer, written_at);
             for kind in self.work_done(&body, timers, &self.replica.state) {
                 self.ownership.record_remote_work(kind, entry.writer, written_at);
+            }
+            // Every batch fires the timers that are due, so the writer's next batch will fire this one.
+            let was_not_due_yet = |due| entry.at < due && self.env.clock.now().since(due) < TIMER_GRACE;
+            if !body.cursors.is_empty() && timers.is_some_and(was_not_due_yet) {
+                self.ownership.postpone_takeover(WorkKind::Timers, written_at);
             }
         }
         self.record_history();

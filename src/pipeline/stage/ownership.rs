@@ -140,6 +140,13 @@ impl Ownership {
         *work = WorkState { last_worker: process, progress_at, stalled, ..WorkState::default() };
     }
 
+    /// Restarts the stall timeout from `now`, because another process is about to do this work.
+    pub(super) fn postpone_takeover(&mut self, kind: WorkKind, now: Duration) {
+        let work = self.work.entry(kind).or_default();
+        work.progress_at = work.progress_at.max(now);
+        work.takeover_at = None;
+    }
+
     /// Records that an entry from this process performed this work.
     pub(super) fn record_local_work(&mut self, kind: WorkKind, now: Duration) {
         match self.work.get_mut(&kind).filter(|work| work.owned) {
@@ -249,12 +256,14 @@ mod tests {
         LastChoice(u128),
         /// Another process's entry performed some of the work.
         RemoteWork,
+        /// Another process is about to do the work.
+        Postponed,
         /// A local entry performed some of the work.
         LocalWork,
         /// The work produced no entry and was released.
         Released,
     }
-    use Seen::{Head, Idle, LastChoice, LocalWork, Released, RemoteWork};
+    use Seen::{Head, Idle, LastChoice, LocalWork, Postponed, Released, RemoteWork};
 
     struct Case {
         clock_is_off: bool,
@@ -288,6 +297,10 @@ mod tests {
                 LastChoice(head) => due(*head, true),
                 RemoteWork => {
                     ownership.record_remote_work(WorkKind::Timers, OTHER, now);
+                    continue;
+                }
+                Postponed => {
+                    ownership.postpone_takeover(WorkKind::Timers, now);
                     continue;
                 }
                 LocalWork => {
@@ -332,6 +345,11 @@ mod tests {
             (0..100).flat_map(|n| [(4 * n, Head(1), false), (4 * n, RemoteWork, false)]).collect();
         check(&USUAL, &served);
         check(&USUAL, &[(0, Head(1), false), (4, Idle, false), (6, Head(1), false), (10, Head(1), false)]);
+    }
+
+    #[test]
+    fn postponed_takeover_waits_another_full_timeout() {
+        check(&USUAL, &[(0, Head(1), false), (4, Postponed, false), (8, Head(1), false), (9, Head(1), true)]);
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use pd_base::clock::SharedClock;
+use pd_base::clock::{SharedClock, VirtualClock};
 use pd_kit::memory::journal::{Fault, NoFaults, Op, OpKind};
 use pd_pipeline::stage::{NoCrashMarker, PeerSettings, Replica, Settings, Sharing, WorkKind};
 use pd_store::journal::{JournalName, JournalStore as _, SEGMENT_SLOTS, Seq};
@@ -335,6 +335,30 @@ async fn timer_batched_with_input_does_not_delay_next_timer() {
     let late = fixture.clock.now().since(due[1]);
     assert!(late < Duration::from_millis(100), "{late:?} late");
     running.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn standby_leaves_timers_to_a_working_process_unless_its_clock_is_far_behind() {
+    for (seconds_behind, standby_appends) in [(3, 0), (60, 1)] {
+        let fixture = Fixture::new(1, NoFaults);
+        let (mut env, _) = fixture.process_env(1);
+        let behind = Duration::from_secs(seconds_behind);
+        env.clock = Arc::new(VirtualClock::new(fixture.clock.now().minus(behind)));
+        let settings = shared_settings(PeerSettings::default());
+        let active = fixture
+            .run_stage(env, || fixture.counting_stage(), settings, || Box::new(NoCrashMarker))
+            .await
+            .unwrap();
+        fixture.feed(&[format!("timer {}", (behind + Duration::from_secs(2)).as_millis())]).await;
+        fixture.wait_until("the timer is set", || !active.state().timers.is_empty()).await;
+        let standby = run(&fixture, 2).await;
+
+        feed_for(&fixture, &mut Vec::new(), Duration::from_secs(12), Duration::from_millis(500)).await;
+        assert!(standby.state().timers.is_empty(), "{seconds_behind} s behind");
+        assert_eq!(standby.appends(), standby_appends, "{seconds_behind} s behind");
+        active.stop().await;
+        standby.stop().await;
+    }
 }
 
 #[tokio::test(start_paused = true)]
