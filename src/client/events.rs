@@ -1,9 +1,11 @@
 //! Sends events in PagerDuty's Events API v2 format.
 
 use pd_base::kind::EVENTS_V2;
+use pd_wire::rest::integration::Integration;
 use pd_wire::rest::reference::Linked;
 use pd_wire::rest::service::Service;
 use pd_wire::{endpoints, param};
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::error::Error;
@@ -14,6 +16,56 @@ use super::typed::Typed;
 
 /// The event field that holds the service's name until its routing key has been looked up.
 pub const SERVICE_FIELD: &str = "service";
+/// The event field that marks a resolve whose incident could not be looked up, and may therefore be on any service.
+pub const ANY_SERVICE_FIELD: &str = "any_service";
+
+/// Where an event is sent.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Destination {
+    RoutingKey(String),
+    /// A service's name or ID, as typed.
+    Service(String),
+}
+
+impl Destination {
+    pub fn of(event: &Value) -> Option<Self> {
+        let field = |name: &str| event[name].as_str().map(str::to_owned);
+        field(SERVICE_FIELD).map(Self::Service).or_else(|| field("routing_key").map(Self::RoutingKey))
+    }
+
+    /// Addresses `event` to this destination.
+    pub fn set_on(self, event: &mut Value) {
+        match self {
+            Self::RoutingKey(key) => event["routing_key"] = key.into(),
+            Self::Service(name) => event[SERVICE_FIELD] = name.into(),
+        }
+    }
+
+    /// Whether both destinations have the same routing key, or that cannot be ruled out.
+    pub(crate) async fn may_equal(&self, other: &Self, client: &Client) -> Result<bool, Error> {
+        Ok(match (self.only_key(client).await?, other.only_key(client).await?) {
+            (Some(key), Some(other_key)) => key.eq_ignore_ascii_case(&other_key),
+            _ => true,
+        })
+    }
+
+    /// Returns the routing key, unless it is hidden from the user, or a key from before a rotation still works too.
+    async fn only_key(&self, client: &Client) -> Result<Option<String>, Error> {
+        match self {
+            Self::RoutingKey(key) => Ok(Some(key.clone())),
+            Self::Service(name) => {
+                let Integration { integration_key: key, former_key_until, .. } =
+                    find_service(client, name).await?.1;
+                Ok((!is_masked(&key) && former_key_until.is_none()).then_some(key))
+            }
+        }
+    }
+}
+
+fn is_masked(routing_key: &str) -> bool {
+    !routing_key.bytes().all(|byte| byte.is_ascii_alphanumeric())
+}
 
 /// Looks up a service's routing key. A user who is not allowed to see the key gets a masked version of it. The
 /// server accepts a masked key for testing events.
@@ -22,7 +74,7 @@ pub const SERVICE_FIELD: &str = "service";
 /// Returns an error if `name` does not match exactly one service, if the service has no integration, or if the
 /// request fails.
 pub async fn routing_key(client: &Client, name: &str) -> Result<String, Error> {
-    Ok(find_service(client, name).await?.1)
+    Ok(find_service(client, name).await?.1.integration_key)
 }
 
 /// Whether the named service is disabled, and therefore drops its events.
@@ -54,15 +106,15 @@ async fn named_service(client: &Client, name: &str) -> Result<Typed<Service>, Er
     Ok(service.clone())
 }
 
-/// Returns a service's ID and routing key.
-async fn find_service(client: &Client, name: &str) -> Result<(String, String), Error> {
+/// Returns a service's ID, and the integration that receives the events which name the service.
+async fn find_service(client: &Client, name: &str) -> Result<(String, Integration), Error> {
     let service = named_service(client, name).await?;
     let integrations = service.integrations.iter().filter_map(Linked::object);
     let keyed = integrations.filter(|integration| !integration.integration_key.is_empty());
     let integration = keyed
         .min_by_key(|integration| integration.head.kind != EVENTS_V2)
         .ok_or_else(|| Error::NoIntegration { service: service.name.clone() })?;
-    Ok((service.head.id.clone(), integration.integration_key.clone()))
+    Ok((service.head.id.clone(), integration.clone()))
 }
 
 /// Sends an Events API v2 event, and returns once the server has stored it durably.
@@ -94,14 +146,17 @@ pub async fn enqueue(client: &Client, id: &str, event: &Value) -> Result<Value, 
 /// Returns an error if the service lookup fails, as described for [`routing_key`].
 pub async fn request(client: &Client, event: &Value) -> Result<Request, Error> {
     let mut event = event.clone();
+    if let Some(fields) = event.as_object_mut() {
+        fields.remove(ANY_SERVICE_FIELD);
+    }
     let mut service_without_key = None;
     if let Some(service) = event.as_object_mut().and_then(|event| event.remove(SERVICE_FIELD)) {
-        let (service, key) = find_service(client, service.as_str().unwrap_or_default()).await?;
-        if key.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
-            event["routing_key"] = key.into();
-        } else {
-            // The key is masked, so address the service by ID.
+        let (service, integration) = find_service(client, service.as_str().unwrap_or_default()).await?;
+        let key = integration.integration_key;
+        if is_masked(&key) {
             service_without_key = Some(service);
+        } else {
+            event["routing_key"] = key.into();
         }
     }
     let call = match service_without_key {

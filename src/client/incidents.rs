@@ -1,5 +1,8 @@
 //! Finds incidents by number, ID or dedup key, and updates them.
 
+use std::collections::BTreeSet;
+use std::time::Duration;
+
 use pd_base::time::Timestamp;
 use pd_wire::endpoint::Call;
 use pd_wire::rest::dry_run::DryRunOutcome;
@@ -14,6 +17,8 @@ use super::typed::Typed;
 
 /// Maximum number of incidents that one request may change.
 const BULK_MAX: usize = 250;
+/// How far this machine's clock may be from the server's.
+const CLOCK_SKEW_MAX: Duration = Duration::from_secs(60);
 
 /// The ways in which a user can refer to an incident.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -92,6 +97,31 @@ impl Client {
             changed.extend(self.page(&call.with_key(self.fresh_key())).await?);
         }
         Ok(changed)
+    }
+
+    /// Resolves the incident that had this dedup key and was open at `at`, if there was exactly one. With several,
+    /// there is no telling which was meant.
+    pub(crate) async fn resolve_incident_open_at(&self, key: &str, at: Timestamp) -> Result<(), Error> {
+        let mut incidents = with_key(self, key).await?;
+        incidents.retain(|incident| {
+            let opened_at = Timestamp::parse(&incident.created_at);
+            let resolved_at = incident.resolved_at.as_deref().and_then(Timestamp::parse);
+            opened_at.is_some_and(|opened_at| opened_at <= at.plus(CLOCK_SKEW_MAX))
+                && resolved_at.is_none_or(|resolved_at| resolved_at >= at.minus(CLOCK_SKEW_MAX))
+        });
+        let services: BTreeSet<_> = incidents.iter().map(|incident| &incident.service.id).collect();
+        let open: Vec<_> =
+            incidents.iter().filter(|incident| incident.status != IncidentStatus::Resolved).collect();
+        if let (1, [incident]) = (services.len(), open.as_slice()) {
+            let update = IncidentUpdate {
+                id: Some(incident.head.id.clone()),
+                kind: Some("incident_reference".to_owned()),
+                status: Some(IncidentStatus::Resolved),
+                ..IncidentUpdate::default()
+            };
+            self.change_incidents(&[update]).await?;
+        }
+        Ok(())
     }
 
     /// Snoozes incidents by ID, and returns their new states. If `if_open` is set, the server skips resolved
@@ -199,12 +229,17 @@ async fn by_id_prefix(client: &Client, name: &str) -> Result<Option<Typed<Incide
 }
 
 async fn by_key(client: &Client, key: &str) -> Result<Typed<Incident>, Error> {
-    let request = newest_first().with(param::INCIDENT_KEY, key).with(param::HELD, "all");
-    let found = client.list::<Incident>(&request, 100).await?.items;
+    let found = with_key(client, key).await?;
     let open = found.iter().position(|incident| incident.status != IncidentStatus::Resolved);
     let message = format!("incident {key} not found");
-    let not_found = Error::NotFound { message, path: request.path, is_unknown_path: false };
+    let not_found = Error::NotFound { message, path: "/incidents".to_owned(), is_unknown_path: false };
     found.into_iter().nth(open.unwrap_or(0)).ok_or(not_found)
+}
+
+/// Returns the latest incidents with this dedup key, newest first.
+async fn with_key(client: &Client, key: &str) -> Result<Vec<Typed<Incident>>, Error> {
+    let request = newest_first().with(param::INCIDENT_KEY, key).with(param::HELD, "all");
+    Ok(client.list::<Incident>(&request, 100).await?.items)
 }
 
 #[cfg(test)]

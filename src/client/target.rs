@@ -78,6 +78,11 @@ impl Target {
         }
     }
 
+    /// Returns the endpoints in the form that identifies a queued event's server.
+    pub fn url_strings(&self) -> Vec<String> {
+        self.urls.iter().map(ToString::to_string).collect()
+    }
+
     pub fn display_urls(&self) -> String {
         self.urls.iter().map(|url| url.as_str().trim_end_matches('/')).collect::<Vec<_>>().join(", ")
     }

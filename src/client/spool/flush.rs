@@ -3,12 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use serde_json::Value;
-
+use super::overtaking::{self, SkippedResolves};
 use super::{Entry, Error, Spool};
 use crate::{Client, events};
-
-const OUTDATED: &str = "the alert was triggered again before this resolve could be sent";
 
 #[derive(Debug, Default)]
 pub struct FlushResult {
@@ -27,8 +24,8 @@ pub struct FlushResult {
     pub remaining: usize,
     /// The error that prevented the remaining events from being sent.
     pub error: Option<crate::Error>,
-    /// Why the events that name a service were not sent. This does not hold up events that have a routing key.
-    pub token_error: Option<crate::Error>,
+    /// Why an event's service or incident could not be looked up. This does not hold up the other events.
+    pub lookup_error: Option<crate::Error>,
     /// The dedup keys of the resolves that were set aside, because their alerts were triggered again.
     pub outdated: Vec<String>,
     /// The resolves that are still unsent, and that a new event would overtake.
@@ -41,37 +38,6 @@ impl FlushResult {
     /// Whether a new event can be sent directly without overtaking a spooled event.
     pub fn can_send(&self) -> bool {
         self.error.is_none() && !self.busy
-    }
-}
-
-/// The resolves that a flush could not send, with the IDs of their files.
-#[derive(Debug, Default)]
-pub struct SkippedResolves(Vec<(String, Entry)>);
-
-impl SkippedResolves {
-    fn add(&mut self, id: &str, entry: &Entry) {
-        if entry.event["event_action"] == "resolve" {
-            self.0.push((id.to_owned(), entry.clone()));
-        }
-    }
-
-    /// Sets aside the resolves that would close the incident of `accepted`, an event that has overtaken them. Returns
-    /// their dedup keys.
-    ///
-    /// # Errors
-    /// Returns an error if the spool cannot be modified.
-    pub fn set_aside_outdated(&mut self, spool: &Spool, accepted: &Value) -> Result<Vec<String>, Error> {
-        let Some(key) = accepted["dedup_key"].as_str().filter(|_| accepted["event_action"] == "trigger")
-        else {
-            return Ok(Vec::new());
-        };
-        let has_same_key = |(_, resolve): &mut (String, Entry)| resolve.event["dedup_key"] == key;
-        let mut outdated = Vec::new();
-        for (id, resolve) in self.0.extract_if(.., has_same_key) {
-            spool.reject(&id, Some(&Entry { is_retried: false, ..resolve }), OUTDATED)?;
-            outdated.push(key.to_owned());
-        }
-        Ok(outdated)
     }
 }
 
@@ -97,7 +63,7 @@ pub async fn flush(
         spool,
         client,
         include_stale,
-        urls: client.target().urls.iter().map(ToString::to_string).collect(),
+        urls: client.target().url_strings(),
         unknown_destinations: BTreeSet::new(),
         result: FlushResult::default(),
     };
@@ -146,25 +112,24 @@ impl Flush<'_> {
     }
 
     async fn send(&mut self, id: &str, entry: &Entry) -> Result<(), Error> {
-        // The second part of the file's ID is the event ID.
-        let event_id = id.split_once('-').map_or(id, |(_, id)| id);
-        match events::enqueue(self.client, event_id, &entry.event).await {
-            Ok(_) => {
+        match deliver(self.client, id, entry).await {
+            Ok(Delivery::Accepted) => {
                 let outdated = self.result.skipped_resolves.set_aside_outdated(self.spool, &entry.event)?;
                 self.result.outdated.extend(outdated);
                 self.spool.remove(id)?;
                 self.result.sent += 1;
             }
+            Ok(Delivery::Outdated) => {
+                overtaking::set_aside(self.spool, id, entry)?;
+                self.result.outdated.extend(entry.event["dedup_key"].as_str().map(str::to_owned));
+            }
+            Ok(Delivery::LookupFailed(error)) => self.skip(id, entry, error),
             // The event did not cause these errors, so keep it queued. The failure may be temporary, or the response
             // may have come from the wrong server.
             Err(error @ (crate::Error::InvalidResponse { .. } | crate::Error::Setup(_))) => self.stop(error),
             Err(error) if error.is_unavailable() => self.stop(error),
             // Leave the event queued, so that a later command with a valid token can send it.
-            Err(error @ crate::Error::Auth { .. }) if entry.needs_token() => {
-                self.result.remaining += 1;
-                self.result.token_error = Some(error);
-                self.result.skipped_resolves.add(id, entry);
-            }
+            Err(error @ crate::Error::Auth { .. }) if entry.needs_token() => self.skip(id, entry, error),
             Err(error) => self.reject(id, entry, &error)?,
         }
         Ok(())
@@ -172,13 +137,14 @@ impl Flush<'_> {
 
     fn reject(&mut self, id: &str, entry: &Entry, error: &crate::Error) -> Result<(), Error> {
         let is_retried = error.is_unknown_routing_key() || matches!(error, crate::Error::NotFound { .. });
+        let reason = error.to_string();
+        let rejected = Entry { is_retried, rejected: Some(reason.clone()), ..entry.clone() };
         if is_retried {
             self.result.retried_later += 1;
-            self.result.skipped_resolves.add(id, entry);
+            self.result.skipped_resolves.add(id, &rejected);
             self.unknown_destinations.extend(entry.destination().map(str::to_owned));
         }
-        let reason = error.to_string();
-        self.spool.reject(id, Some(&Entry { is_retried, ..entry.clone() }), &reason)?;
+        self.spool.reject(id, Some(&rejected), &reason)?;
         if entry.rejected.as_ref() != Some(&reason) {
             let key = entry.event["dedup_key"].as_str().unwrap_or(id).to_owned();
             self.result.rejected.push((key, reason));
@@ -186,8 +152,39 @@ impl Flush<'_> {
         Ok(())
     }
 
+    /// Leaves an event queued, but goes on with the others.
+    fn skip(&mut self, id: &str, entry: &Entry, error: crate::Error) {
+        self.result.remaining += 1;
+        self.result.lookup_error = Some(error);
+        self.result.skipped_resolves.add(id, entry);
+    }
+
     fn stop(&mut self, error: crate::Error) {
         self.result.remaining += 1;
         self.result.error = Some(error);
     }
+}
+
+enum Delivery {
+    Accepted,
+    /// The event is a resolve, and was not sent because its alert was triggered again.
+    Outdated,
+    /// The server accepted a resolve for any service, but it has only reached one routing key so far.
+    LookupFailed(crate::Error),
+}
+
+async fn deliver(client: &Client, id: &str, entry: &Entry) -> Result<Delivery, crate::Error> {
+    if overtaking::is_outdated(client, entry).await? {
+        return Ok(Delivery::Outdated);
+    }
+    // The second part of the file's ID is the event ID.
+    let event_id = id.split_once('-').map_or(id, |(_, id)| id);
+    events::enqueue(client, event_id, &entry.event).await?;
+    if entry.event[events::ANY_SERVICE_FIELD] == true
+        && let Some(key) = entry.event["dedup_key"].as_str()
+        && let Err(error) = client.resolve_incident_open_at(key, entry.spooled_at).await
+    {
+        return Ok(Delivery::LookupFailed(error));
+    }
+    Ok(Delivery::Accepted)
 }

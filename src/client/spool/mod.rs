@@ -7,8 +7,10 @@
 
 mod flush;
 mod lock;
+mod overtaking;
 mod retry;
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -17,14 +19,15 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-pub use flush::{FlushResult, SkippedResolves, flush};
+pub use flush::{FlushResult, flush};
 pub use lock::Lock;
+pub use overtaking::SkippedResolves;
 pub use retry::{BACKOFF, BackgroundLock, Progress, SenderId};
 
 use pd_base::clock::Clock;
 use pd_base::time::Timestamp;
 
-use super::events::SERVICE_FIELD;
+use super::events::{ANY_SERVICE_FIELD, Destination, SERVICE_FIELD};
 use super::private_file;
 
 /// Maximum number of events in the spool, including rejected ones.
@@ -63,6 +66,9 @@ pub struct Entry {
     /// or heartbeat may only have been started on the wrong data.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_retried: bool,
+    /// For a resolve, the destinations of the triggers with its dedup key that were sent ahead of it.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub overtaken_by: BTreeSet<Destination>,
 }
 
 impl Entry {
@@ -78,9 +84,9 @@ impl Entry {
         self.urls.iter().any(|url| urls.contains(url))
     }
 
-    /// Whether the event names a service, whose routing key has to be looked up.
+    /// Whether a service or an incident has to be looked up to send the event.
     pub fn needs_token(&self) -> bool {
-        self.event.get(SERVICE_FIELD).is_some()
+        self.event.get(SERVICE_FIELD).is_some() || self.event[ANY_SERVICE_FIELD] == true
     }
 
     /// Returns the routing key, service name or heartbeat key that the event is addressed to.
@@ -159,6 +165,21 @@ impl Spool {
         Ok(events)
     }
 
+    /// Returns the destination of the latest unsent trigger with this dedup key, for the server at `urls`.
+    pub fn trigger_destination(
+        &self,
+        dedup_key: &str,
+        urls: &[String],
+    ) -> Result<Option<Destination>, Error> {
+        let mut entries = self.unsent()?.into_iter().filter_map(|file| file.entry.ok());
+        let trigger = entries.rfind(|entry| {
+            entry.is_for(urls)
+                && entry.event["event_action"] == "trigger"
+                && entry.event["dedup_key"] == dedup_key
+        });
+        Ok(trigger.and_then(|entry| Destination::of(&entry.event)))
+    }
+
     /// Deletes a queued or rejected event. Returns `false` if there is no event with this ID.
     pub fn remove(&self, id: &str) -> Result<bool, Error> {
         let mut found = false;
@@ -209,6 +230,12 @@ impl Spool {
             }
         }
         sync_dir(&self.dir)
+    }
+
+    /// Rewrites a queued or rejected event in place.
+    fn update(&self, id: &str, entry: &Entry) -> Result<(), Error> {
+        let dir = if entry.rejected.is_some() { self.rejected_dir() } else { self.dir.clone() };
+        self.write(&dir, id, entry)
     }
 
     fn read(&self, dir: &Path, id: String) -> SpooledEvent {
@@ -289,6 +316,7 @@ mod tests {
             event: json!({"dedup_key": n.to_string()}),
             rejected: None,
             is_retried: false,
+            overtaken_by: BTreeSet::new(),
         }
     }
 

@@ -31,8 +31,7 @@ impl SenderId {
     /// Returns the sender that uses `token` for the server that `server` describes.
     pub fn with_token(server: &str, token: &str) -> Self {
         let digest = Sha256::digest(format!("{server}\n{token}"));
-        // The name is short, because lock files are never deleted.
-        Self { suffix: format!("-{}", data_encoding::HEXLOWER.encode(&digest[..2])) }
+        Self { suffix: format!("-{}", data_encoding::HEXLOWER.encode(&digest[..4])) }
     }
 
     fn lock_file(&self) -> String {

@@ -215,7 +215,7 @@ async fn flush(session: &mut Session, stale: bool) -> anyhow::Result<Exit> {
     if flushed.busy {
         return Err(spool::Error::Busy.into());
     }
-    if let Some(error) = flushed.error.or(flushed.token_error) {
+    if let Some(error) = flushed.error.or(flushed.lookup_error) {
         let context = format!("{} still queued", count_of(flushed.remaining, "event"));
         return Err(anyhow::Error::from(error).context(context));
     }
@@ -226,7 +226,7 @@ async fn flush(session: &mut Session, stale: bool) -> anyhow::Result<Exit> {
              right data, or run `pd spool drop --rejected`",
             count_of(flushed.retried_later, "event")
         ));
-    } else if flushed.sent == 0 && flushed.rejected.is_empty() {
+    } else if flushed.sent == 0 && flushed.rejected.is_empty() && flushed.outdated.is_empty() {
         session.out.note("nothing to send");
     }
     Ok(if flushed.rejected.is_empty() && flushed.retried_later == 0 { Exit::Ok } else { Exit::PartlyDone })

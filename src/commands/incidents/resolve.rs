@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use pd_base::kind::Kind;
+use pd_client::events::{ANY_SERVICE_FIELD, Destination};
 use pd_client::incidents::IncidentName;
 use pd_client::{Client, Timeouts};
 use pd_wire::event::Enqueue;
@@ -89,14 +90,13 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         {
             services = ids;
         }
-        // Without a service, the routing key determines the destination.
-        let services: Vec<_> = if services.is_empty() {
-            vec![None]
+        let scopes: Vec<_> = if services.is_empty() {
+            vec![Scope::RoutingKey]
         } else {
-            services.iter().map(|name| Some(name.as_str())).collect()
+            services.iter().map(|name| Scope::Service(name)).collect()
         };
-        for service in services {
-            let outcome = send_events(session, &events, &names, service, &args.delivery).await?;
+        for scope in scopes {
+            let outcome = send_events(session, &events, &names, scope, &args.delivery).await?;
             exit = if outcome == Exit::Ok { exit } else { outcome };
         }
         return Ok(exit);
@@ -106,7 +106,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     // A resolve event cannot carry a note, so events are not an option if a note was given.
     let can_send = args.delivery.routing_key(&events).is_some() && args.message.is_none();
     if others.is_empty() && can_send && events.target().token.is_none() {
-        return send_events(session, &events, &keys, None, &args.delivery).await;
+        return send_events(session, &events, &keys, Scope::RoutingKey, &args.delivery).await;
     }
 
     let client = session.client().await?;
@@ -133,15 +133,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     }
     // Try only once, because the lookup has already waited for the server.
     let single_attempt = Timeouts { attempt: session.global.timeout, total: Duration::ZERO };
-    let exit =
-        send_events(session, &events.with_timeouts(single_attempt), &unavailable_keys, None, &args.delivery)
-            .await?;
-    if exit == Exit::Spooled {
-        session.out.warn(
-            "this resolves only alerts that were sent with the same routing key; if the trigger had --service, \
-             also run `pd resolve --event KEY --service NAME`",
-        );
-    }
+    let events = events.with_timeouts(single_attempt);
+    let exit = send_events(session, &events, &unavailable_keys, Scope::AnyService, &args.delivery).await?;
     match result.exit(false, true) {
         Exit::Ok => Ok(exit),
         failed => Ok(failed),
@@ -157,22 +150,56 @@ async fn resolve_service_ids(client: &Client, names: &[String]) -> anyhow::Resul
     }
 }
 
+/// Which alerts a resolve event is meant for.
+#[derive(Clone, Copy)]
+enum Scope<'a> {
+    /// Those that were sent with this command's routing key.
+    RoutingKey,
+    Service(&'a str),
+    /// The incident could not be looked up, so its service is unknown.
+    AnyService,
+}
+
+fn resolve_event(
+    session: &Session,
+    client: &Client,
+    key: &str,
+    scope: Scope<'_>,
+    delivery: &DeliveryArgs,
+) -> anyhow::Result<Value> {
+    let event =
+        Enqueue { event_action: Some("resolve".into()), dedup_key: Some(key.into()), ..Enqueue::default() };
+    let mut event = serde_json::to_value(&event)?;
+    match scope {
+        Scope::RoutingKey => trigger::set_destination(&mut event, None, delivery, client)?,
+        Scope::Service(name) => trigger::set_destination(&mut event, Some(name), delivery, client)?,
+        // A trigger that is still queued has no incident to look up, so the resolve follows it.
+        Scope::AnyService => match queued_trigger_destination(session, client, key) {
+            Some(destination) => destination.set_on(&mut event),
+            None => {
+                trigger::set_destination(&mut event, None, delivery, client)?;
+                event[ANY_SERVICE_FIELD] = true.into();
+            }
+        },
+    }
+    Ok(event)
+}
+
+/// A spool that cannot be read must not keep the resolve from being sent.
+fn queued_trigger_destination(session: &Session, client: &Client, key: &str) -> Option<Destination> {
+    session.spool().ok()?.trigger_destination(key, &client.target().url_strings()).ok()?
+}
+
 async fn send_events(
     session: &mut Session,
     client: &Client,
     keys: &[String],
-    service: Option<&str>,
+    scope: Scope<'_>,
     delivery: &DeliveryArgs,
 ) -> anyhow::Result<Exit> {
     let mut exit = Exit::Ok;
     for key in keys {
-        let event = Enqueue {
-            event_action: Some("resolve".into()),
-            dedup_key: Some(key.as_str().into()),
-            ..Enqueue::default()
-        };
-        let mut event: Value = serde_json::to_value(&event)?;
-        trigger::set_destination(&mut event, service, delivery, client)?;
+        let event = resolve_event(session, client, key, scope, delivery)?;
         let (outcome, response) = trigger::send_or_spool(session, client, event, delivery).await?;
         if session.out.is_quiet() {
             session.out.text(&crate::output::escape(key))?;

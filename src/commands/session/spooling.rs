@@ -1,5 +1,6 @@
 //! Adds events to this machine's spool, and sends them before a command's own requests.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -26,11 +27,12 @@ impl Session {
         let entry = Entry {
             format: Entry::FORMAT,
             context: client.target().context.clone(),
-            urls: client.target().urls.iter().map(ToString::to_string).collect(),
+            urls: client.target().url_strings(),
             spooled_at: self.now(),
             event,
             rejected: None,
             is_retried: false,
+            overtaken_by: BTreeSet::new(),
         };
         self.spool()?.add(&entry, id, &*self.clock).await.context("cannot spool the event")?;
         Ok(())

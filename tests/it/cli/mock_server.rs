@@ -18,6 +18,8 @@ use tokio::task::JoinHandle;
 
 pub(super) const TOKEN: &str = "abcdefghij0123456789";
 pub(super) const KEY: &str = "0123456789abcdef0123456789abcdef";
+/// The routing key of the second service, `P000001`.
+pub(super) const SECOND_KEY: &str = "fedcba9876543210fedcba9876543210";
 
 #[derive(Default)]
 struct MockState {
@@ -209,7 +211,7 @@ fn header(request: &Request, name: &str) -> Option<String> {
 }
 
 async fn enqueue(State(state): State<Shared>, Json(event): Json<Value>) -> Response {
-    if event["routing_key"] != KEY {
+    if event["routing_key"] != KEY && event["routing_key"] != SECOND_KEY {
         let body = json!({"status": "invalid event", "message": "Event object is invalid", "errors": ["Invalid routing key"]});
         return (StatusCode::BAD_REQUEST, Json(body)).into_response();
     }
@@ -330,8 +332,10 @@ async fn services(RawQuery(query): RawQuery) -> Json<Value> {
     let mut items: Vec<_> =
         (0..250).map(|n| json!({"id": format!("P{n:06}"), "name": format!("service {n}")})).collect();
     if query.as_ref().is_some_and(|query| query.contains("integrations")) {
-        items[0]["integrations"] =
-            json!([{"id": "PEVENTS", "type": pd_base::kind::EVENTS_V2, "integration_key": KEY}]);
+        for (service, key) in items.iter_mut().zip([KEY, SECOND_KEY]) {
+            service["integrations"] =
+                json!([{"id": "PEVENTS", "type": pd_base::kind::EVENTS_V2, "integration_key": key}]);
+        }
     }
     page(items, "services", &query.unwrap_or_default())
 }

@@ -4,7 +4,7 @@ use insta::assert_snapshot;
 use serde_json::{Value, json};
 
 use super::machine::{Machine, RunResult};
-use super::mock_server::{KEY, MockServer, TOKEN};
+use super::mock_server::{KEY, MockServer, SECOND_KEY, TOKEN};
 
 fn shown(result: &RunResult, fake: &MockServer) -> String {
     result.snapshot_text().replace(&fake.url(), "URL")
@@ -34,7 +34,6 @@ async fn spooled_events_are_sent_in_order_before_new_ones() {
     resolve event spooled: a
     ! warning: earlier events have not been accepted yet
     ! the event is spooled, not yet accepted; pd will send it when you run `pd spool flush` or any other command that reaches the server
-    ! warning: this resolves only alerts that were sent with the same routing key; if the trigger had --service, also run `pd resolve --event KEY --service NAME`
     = 8
     ");
     assert_eq!(files(&machine).len(), 3);
@@ -165,23 +164,76 @@ async fn resolve_that_waits_for_a_token_does_not_close_a_later_incident() {
     for is_trigger_queued in [false, true] {
         let mut fake = MockServer::stopped();
         let machine = Machine::with(&fake).env("PD_TOKEN", "wrong");
-        assert_eq!(machine.pd("resolve --event disk --service checkout").await.code, 8);
+        assert_eq!(machine.pd("resolve --event disk --service P000000").await.code, 8);
         if !is_trigger_queued {
             fake.listen();
             let flush = machine.pd("spool flush").await;
             assert!(flush.code == 4 && flush.stderr.contains("1 event still queued"), "{flush:?}");
         }
-        let mut output = machine.pd("trigger again -k disk").await.stderr;
+        machine.pd("trigger again -k disk").await;
         if is_trigger_queued {
             fake.listen();
-            output = machine.pd("spool flush").await.stderr;
+            assert_eq!(machine.pd("spool flush").await.code, 4);
         }
-        assert!(output.contains("a queued resolve for disk will not be sent"), "{output}");
 
         let machine = machine.env("PD_TOKEN", TOKEN);
-        assert_eq!(machine.pd("spool flush").await.stderr, "nothing to send\n");
+        assert_eq!(
+            machine.pd("spool flush").await.stderr,
+            "warning: a queued resolve for disk will not be sent, because it was triggered again\n"
+        );
         assert_eq!(fake.event_lines(), ["trigger disk"]);
         assert_eq!(machine.pd("spool list -o json").await.json()[0]["state"], "rejected");
+    }
+}
+
+#[tokio::test]
+async fn resolve_is_still_sent_after_a_trigger_for_another_service_has_overtaken_it() {
+    let mut fake = MockServer::stopped();
+    let machine = Machine::with(&fake).env("PD_TOKEN", "wrong");
+    assert_eq!(machine.pd("resolve --event disk --service P000001").await.code, 8);
+    fake.listen();
+    assert_eq!(machine.pd("trigger elsewhere -k disk").await.code, 0);
+
+    let machine = machine.env("PD_TOKEN", TOKEN);
+    assert_eq!(machine.pd("spool flush").await.stderr, "sent 1 event from the spool\n");
+    assert_eq!(fake.event_lines(), ["trigger disk", "resolve disk"]);
+}
+
+#[tokio::test]
+async fn queued_resolve_follows_its_queued_trigger_to_the_service() {
+    let mut fake = MockServer::stopped();
+    let machine = Machine::with(&fake);
+    assert_eq!(machine.pd("trigger full -k disk --service P000001").await.code, 8);
+    assert_eq!(machine.pd("resolve disk").await.code, 8);
+    fake.listen();
+    assert_eq!(machine.pd("spool flush").await.code, 0);
+    let keys: Vec<_> = fake.events().iter().map(|event| event["routing_key"].clone()).collect();
+    assert_eq!(keys, [SECOND_KEY, SECOND_KEY]);
+}
+
+#[tokio::test]
+async fn queued_resolve_closes_only_the_one_incident_that_had_the_key() {
+    let cases = [
+        ("it is on another service", json!({}), json!({}), "resolved"),
+        ("it opened later", json!({"created_at": "2099-01-01T00:00:00Z"}), json!({}), "acknowledged"),
+        ("two had the key", json!({}), json!({"incident_key": "queue"}), "acknowledged"),
+    ];
+    for (case, own_fields, other_fields, expected) in cases {
+        let mut fake = MockServer::stopped();
+        for (number, fields) in [(11, own_fields), (12, other_fields)] {
+            let fields = fields.as_object().unwrap().clone();
+            fake.change_incident(number, |incident| incident.as_object_mut().unwrap().extend(fields));
+        }
+        let machine = Machine::with(&fake);
+        assert_eq!(machine.pd("resolve queue").await.code, 8);
+        fake.listen();
+        // A command without a valid token cannot finish the job, and must not discard it.
+        let machine = machine.env("PD_TOKEN", "wrong");
+        assert_eq!(machine.pd("trigger unrelated -k other").await.code, 0);
+        let machine = machine.env("PD_TOKEN", TOKEN);
+        assert_eq!(machine.pd("spool flush").await.stderr, "sent 1 event from the spool\n");
+        assert_eq!(machine.pd("show 11 -o json").await.json()["status"], expected, "{case}");
+        assert_eq!(machine.pd("show 12 -o json").await.json()["status"], "triggered", "{case}");
     }
 }
 

@@ -190,7 +190,7 @@ async fn flush(session: &mut Session, spool: &Spool) -> anyhow::Result<FlushResu
         let flushed = spool::flush(spool, &client, false, HANDOVER_TIMEOUT).await?;
         session.report_flushed(&flushed);
         total.sent += flushed.sent;
-        total.error = total.error.or(flushed.error).or(flushed.token_error);
+        total.error = total.error.or(flushed.error).or(flushed.lookup_error);
     }
     Ok(total)
 }
