@@ -1,5 +1,7 @@
 //! Sends events in PagerDuty's Events API v2 format.
 
+use std::collections::BTreeSet;
+
 use pd_base::kind::EVENTS_V2;
 use pd_wire::rest::integration::Integration;
 use pd_wire::rest::reference::Linked;
@@ -50,17 +52,31 @@ impl Destination {
         })
     }
 
-    /// Returns the routing key, unless it is hidden from the user, or a key from before a rotation still works too.
     async fn only_key(&self, client: &Client) -> Result<Option<String>, Error> {
         match self {
             Self::RoutingKey(key) => Ok(Some(key.clone())),
-            Self::Service(name) => {
-                let Integration { integration_key: key, former_key_until, .. } =
-                    find_service(client, name).await?.1;
-                Ok((!is_masked(&key) && former_key_until.is_none()).then_some(key))
-            }
+            Self::Service(name) => Ok(only_key(&find_service(client, name).await?.1).map(str::to_owned)),
         }
     }
+}
+
+/// Returns the IDs of the integrations that certainly do not accept this routing key.
+pub(crate) async fn integrations_without_key(
+    client: &Client,
+    routing_key: &str,
+) -> Result<BTreeSet<String>, Error> {
+    let services = list_services(client).await?;
+    let integrations = services.iter().flat_map(|service| &service.integrations).filter_map(Linked::object);
+    Ok(integrations
+        .filter(|integration| only_key(integration).is_some_and(|key| !key.eq_ignore_ascii_case(routing_key)))
+        .map(|integration| integration.head.id.clone())
+        .collect())
+}
+
+/// Returns the routing key, unless it is hidden from the user, or a key from before a rotation still works too.
+fn only_key(integration: &Integration) -> Option<&str> {
+    let key = &integration.integration_key;
+    (!is_masked(key) && integration.former_key_until.is_none()).then_some(key)
 }
 
 fn is_masked(routing_key: &str) -> bool {
@@ -85,9 +101,12 @@ pub async fn is_disabled(client: &Client, name: &str) -> Result<bool, Error> {
     Ok(named_service(client, name).await?.status == "disabled")
 }
 
+async fn list_services(client: &Client) -> Result<Vec<Typed<Service>>, Error> {
+    client.all(&endpoints::LIST_SERVICES.call().with(param::INCLUDE, "integrations")).await
+}
+
 async fn named_service(client: &Client, name: &str) -> Result<Typed<Service>, Error> {
-    let request = endpoints::LIST_SERVICES.call().with(param::INCLUDE, "integrations");
-    let services = client.all::<Service>(&request).await?;
+    let services = list_services(client).await?;
     let service = match names::find(&services, name.strip_prefix("service/").unwrap_or(name)) {
         NameMatch::Exact(service) | NameMatch::Partial(service) => service,
         NameMatch::Ambiguous(several) => {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_wire::endpoint::Call;
+use pd_wire::rest::alert::Alert;
 use pd_wire::rest::dry_run::DryRunOutcome;
 use pd_wire::rest::envelope::{Many, Paged};
 use pd_wire::rest::incident::{BulkSnooze, Incident, IncidentStatus, IncidentUpdate, Snooze};
@@ -12,6 +13,7 @@ use pd_wire::rest::reference::ReferenceInput;
 use pd_wire::{endpoints, param};
 
 use super::error::Error;
+use super::events;
 use super::http::Client;
 use super::typed::Typed;
 
@@ -47,6 +49,8 @@ impl IncidentName {
 
 /// Maximum number of recent incidents to search when looking up an incident number or an ID prefix.
 const LATEST_MAX: usize = 1_000;
+/// Maximum number of an incident's alerts to search for a dedup key.
+const ALERTS_MAX: usize = 1_000;
 
 impl Client {
     /// Finds an incident by number, ID or dedup key. If several incidents share the dedup key, the open incident is
@@ -54,7 +58,8 @@ impl Client {
     /// recent incidents.
     ///
     /// # Errors
-    /// Returns [`Error::NotFound`] if no incident matches, or [`Error::Ambiguous`] if an ID prefix matches several.
+    /// Returns [`Error::NotFound`] if no incident matches, or [`Error::Ambiguous`] if an ID prefix matches several, or
+    /// several open incidents have the dedup key.
     pub async fn find_incident(&self, name: &str) -> Result<Typed<Incident>, Error> {
         let found = match IncidentName::guess(name) {
             IncidentName::Number(text) | IncidentName::Id(text) => self.incident(&text).await,
@@ -75,6 +80,33 @@ impl Client {
             }
             (found, _) => found,
         }
+    }
+
+    /// Finds an incident by dedup key, but ignores open incidents whose alert was sent with another routing key.
+    ///
+    /// # Errors
+    /// Fails in the same way as [`Self::find_incident`].
+    pub async fn find_incident_sent_to(
+        &self,
+        key: &str,
+        routing_key: &str,
+    ) -> Result<Typed<Incident>, Error> {
+        let other_integrations = events::integrations_without_key(self, routing_key).await?;
+        let mut incidents = Vec::new();
+        for incident in with_key(self, key).await? {
+            if incident.status != IncidentStatus::Resolved {
+                let request = endpoints::LIST_ALERTS.call_at(&incident.head.id);
+                let mut alerts = self.list::<Alert>(&request, ALERTS_MAX).await?.items;
+                alerts.retain(|alert| alert.alert_key == key);
+                if !alerts.is_empty()
+                    && alerts.iter().all(|alert| other_integrations.contains(&alert.integration.id))
+                {
+                    continue;
+                }
+            }
+            incidents.push(incident);
+        }
+        open_or_latest(key, incidents)
     }
 
     /// Fetches the incident with this ID or number.
@@ -229,11 +261,28 @@ async fn by_id_prefix(client: &Client, name: &str) -> Result<Option<Typed<Incide
 }
 
 async fn by_key(client: &Client, key: &str) -> Result<Typed<Incident>, Error> {
-    let found = with_key(client, key).await?;
-    let open = found.iter().position(|incident| incident.status != IncidentStatus::Resolved);
-    let message = format!("incident {key} not found");
-    let not_found = Error::NotFound { message, path: "/incidents".to_owned(), is_unknown_path: false };
-    found.into_iter().nth(open.unwrap_or(0)).ok_or(not_found)
+    open_or_latest(key, with_key(client, key).await?)
+}
+
+/// Selects among the incidents that have a dedup key, which are listed newest first.
+fn open_or_latest(key: &str, incidents: Vec<Typed<Incident>>) -> Result<Typed<Incident>, Error> {
+    let (open, resolved): (Vec<_>, Vec<_>) =
+        incidents.into_iter().partition(|incident| incident.status != IncidentStatus::Resolved);
+    if open.len() > 1 {
+        let candidate = |incident: &Typed<Incident>| {
+            let service = incident.service.summary.as_deref().unwrap_or(&incident.service.id);
+            format!("#{} {} ({service})", incident.incident_number, incident.title)
+        };
+        return Err(Error::Ambiguous {
+            name: key.to_owned(),
+            candidates: open.iter().map(candidate).collect(),
+        });
+    }
+    open.into_iter().chain(resolved).next().ok_or_else(|| Error::NotFound {
+        message: format!("incident {key} not found"),
+        path: "/incidents".to_owned(),
+        is_unknown_path: false,
+    })
 }
 
 /// Returns the latest incidents with this dedup key, newest first.

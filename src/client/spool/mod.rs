@@ -81,7 +81,9 @@ impl Entry {
 
     /// Whether the event is addressed to at least one of these endpoints.
     pub fn is_for(&self, urls: &[String]) -> bool {
-        self.urls.iter().any(|url| urls.contains(url))
+        // Both spellings are common on the server's own machine, and their events must stay in one order.
+        let normalize = |url: &String| url.replacen("://localhost:", "://127.0.0.1:", 1);
+        self.urls.iter().any(|own| urls.iter().any(|url| normalize(url) == normalize(own)))
     }
 
     /// Whether a service or an incident has to be looked up to send the event.

@@ -11,8 +11,9 @@ use serde_json::Value;
 
 use super::bulk::{self, Bulk};
 use super::change_status::{self, BulkResult, TargetStatus};
+use super::selection::{self, Lookup};
 use super::trigger::{self, DeliveryArgs};
-use super::{selection, view};
+use super::view;
 use crate::error::{CliError, Exit};
 use crate::lookup;
 use crate::output::Format;
@@ -101,8 +102,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         }
         return Ok(exit);
     }
-    let (keys, others): (Vec<_>, Vec<_>) =
-        names.into_iter().partition(|name| matches!(IncidentName::guess(name), IncidentName::DedupKey(_)));
+    let (keys, others): (Vec<_>, Vec<_>) = names.into_iter().partition(|name| is_dedup_key(name));
     // A resolve event cannot carry a note, so events are not an option if a note was given.
     let can_send = args.delivery.routing_key(&events).is_some() && args.message.is_none();
     if others.is_empty() && can_send && events.target().token.is_none() {
@@ -112,8 +112,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let mut found = Vec::new();
     let mut unavailable_keys = Vec::new();
-    for (name, lookup) in selection::find(session, &client, [others, keys].concat()).await? {
-        let is_key = matches!(IncidentName::guess(&name), IncidentName::DedupKey(_));
+    for (name, lookup) in find(session, &client, [others, keys].concat(), &args.delivery).await? {
+        let is_key = is_dedup_key(&name);
         match lookup {
             Err(error) if error.is_unavailable() && is_key && can_send => unavailable_keys.push(name),
             // The unknown dedup key is probably a word from a note that was not quoted.
@@ -134,11 +134,38 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     // Try only once, because the lookup has already waited for the server.
     let single_attempt = Timeouts { attempt: session.global.timeout, total: Duration::ZERO };
     let events = events.with_timeouts(single_attempt);
-    let exit = send_events(session, &events, &unavailable_keys, Scope::AnyService, &args.delivery).await?;
+    let scope = if args.delivery.routing_key.is_some() { Scope::RoutingKey } else { Scope::AnyService };
+    let exit = send_events(session, &events, &unavailable_keys, scope, &args.delivery).await?;
     match result.exit(false, true) {
         Exit::Ok => Ok(exit),
         failed => Ok(failed),
     }
+}
+
+/// Looks up the incidents. With `--routing-key`, a dedup key means only the alert that was sent with that routing key.
+async fn find(
+    session: &mut Session,
+    client: &Client,
+    names: Vec<String>,
+    delivery: &DeliveryArgs,
+) -> anyhow::Result<Vec<Lookup>> {
+    let Some(routing_key) = &delivery.routing_key else {
+        return selection::find(session, client, names).await;
+    };
+    let (keys, others): (Vec<_>, Vec<_>) =
+        names.into_iter().partition(|name| is_dedup_key(name) && !selection::is_numeric(name));
+    let mut lookups = selection::find(session, client, others).await?;
+    for key in keys {
+        match client.find_incident_sent_to(&key, routing_key).await {
+            Err(error @ pd_client::Error::Ambiguous { .. }) => return Err(error.into()),
+            lookup => lookups.push((key, lookup)),
+        }
+    }
+    Ok(lookups)
+}
+
+fn is_dedup_key(name: &str) -> bool {
+    matches!(IncidentName::guess(name), IncidentName::DedupKey(_))
 }
 
 /// Resolves service names to IDs. Returns `None` if the server is unavailable, in which case the events are spooled

@@ -3,6 +3,7 @@
 use pd_kit::office::{assert_contains_all, status};
 
 use super::grammar::office_with_incidents;
+use crate::support::LIMIT;
 
 #[test]
 fn misspelled_priority_or_urgency_is_reported_with_the_valid_values() {
@@ -133,4 +134,27 @@ fn missing_note_or_responder_is_reported_without_ids_or_api_paths() {
         &office.run("note=$(pd note 1 text -q); pd log 1 -o wide | grep $note"),
         &["Note by"],
     );
+}
+
+#[test]
+fn dedup_key_that_two_services_share_is_never_guessed() {
+    let office = office_with_incidents(0);
+    let keys = ["search", "billing"].map(|service| {
+        office.run(&format!("pd service create {service} --policy ops"));
+        let key = office.run(&format!("pd integration add {service} events --jq .integration_key"));
+        office.run(&format!("pd trigger 'disk full' -k disk --routing-key {}", key.trim()));
+        office.rig.wait_until("the incident opens", LIMIT, || office.run("pd list").contains(service));
+        key.trim().to_owned()
+    });
+    for command in ["ack", "resolve"] {
+        assert_contains_all(
+            &office.run_with_exit_code(2, &format!("pd {command} disk")),
+            &["#1 disk full (search)", "#2 disk full (billing)", "use the incident number"],
+        );
+    }
+    // A script that resolves after every successful run must not close the other service's incident.
+    for _ in 0..2 {
+        office.run(&format!("pd resolve disk --routing-key {}", keys[0]));
+        assert_eq!([1, 2].map(|number| status(&office, number)), ["resolved", "triggered"]);
+    }
 }

@@ -212,6 +212,29 @@ async fn queued_resolve_follows_its_queued_trigger_to_the_service() {
 }
 
 #[tokio::test]
+async fn queued_resolve_keeps_its_explicit_routing_key() {
+    let mut fake = MockServer::stopped();
+    let machine = Machine::with(&fake);
+    assert_eq!(machine.pd("trigger full -k disk").await.code, 8);
+    assert_eq!(machine.pd(&format!("resolve disk --routing-key {SECOND_KEY}")).await.code, 8);
+    fake.listen();
+    assert_eq!(machine.pd("spool flush").await.code, 0);
+    let keys: Vec<_> = fake.events().iter().map(|event| event["routing_key"].clone()).collect();
+    assert_eq!(keys, [KEY, SECOND_KEY]);
+}
+
+#[tokio::test]
+async fn events_for_localhost_and_its_address_stay_in_order() {
+    let mut fake = MockServer::stopped();
+    let machine = Machine::with(&fake);
+    let url = fake.url().replace("127.0.0.1", "localhost");
+    assert_eq!(machine.pd(&format!("resolve --event disk --url {url} --routing-key {KEY}")).await.code, 8);
+    fake.listen();
+    assert_eq!(machine.pd("trigger again -k disk").await.code, 0);
+    assert_eq!(fake.event_lines(), ["resolve disk", "trigger disk"]);
+}
+
+#[tokio::test]
 async fn queued_resolve_closes_only_the_one_incident_that_had_the_key() {
     let cases = [
         ("it is on another service", json!({}), json!({}), "resolved"),
