@@ -19,6 +19,7 @@ use super::typed::Typed;
 /// The event field that holds the service's name until its routing key has been looked up.
 pub const SERVICE_FIELD: &str = "service";
 /// The event field that marks a resolve whose incident could not be looked up, and may therefore be on any service.
+/// It is an object, which holds the [`Destination`] of the key's trigger if that was queued too.
 pub const ANY_SERVICE_FIELD: &str = "any_service";
 
 /// Where an event is sent.
@@ -37,7 +38,7 @@ impl Destination {
     }
 
     /// Addresses `event` to this destination.
-    pub fn set_on(self, event: &mut Value) {
+    pub(crate) fn set_on(self, event: &mut Value) {
         match self {
             Self::RoutingKey(key) => event["routing_key"] = key.into(),
             Self::Service(name) => event[SERVICE_FIELD] = name.into(),

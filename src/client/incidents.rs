@@ -1,8 +1,5 @@
 //! Finds incidents by number, ID or dedup key, and updates them.
 
-use std::collections::BTreeSet;
-use std::time::Duration;
-
 use pd_base::time::Timestamp;
 use pd_wire::endpoint::Call;
 use pd_wire::rest::alert::Alert;
@@ -19,8 +16,6 @@ use super::typed::Typed;
 
 /// Maximum number of incidents that one request may change.
 const BULK_MAX: usize = 250;
-/// How far this machine's clock may be from the server's.
-const CLOCK_SKEW_MAX: Duration = Duration::from_secs(60);
 
 /// The ways in which a user can refer to an incident.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -49,7 +44,7 @@ impl IncidentName {
 
 /// Maximum number of recent incidents to search when looking up an incident number or an ID prefix.
 const LATEST_MAX: usize = 1_000;
-/// Maximum number of an incident's alerts to search for a dedup key.
+/// Maximum number of an incident's alerts to search for an integration.
 const ALERTS_MAX: usize = 1_000;
 
 impl Client {
@@ -82,31 +77,41 @@ impl Client {
         }
     }
 
-    /// Finds an incident by dedup key, but ignores open incidents whose alert was sent with another routing key.
+    /// Like [`Self::find_incident`], but ignores incidents whose alerts were sent with another routing key, and prefers
+    /// a dedup key to a number.
     ///
     /// # Errors
     /// Fails in the same way as [`Self::find_incident`].
     pub async fn find_incident_sent_to(
         &self,
-        key: &str,
+        name: &str,
         routing_key: &str,
     ) -> Result<Typed<Incident>, Error> {
         let other_integrations = events::integrations_without_key(self, routing_key).await?;
-        let mut incidents = Vec::new();
-        for incident in with_key(self, key).await? {
-            if incident.status != IncidentStatus::Resolved {
-                let request = endpoints::LIST_ALERTS.call_at(&incident.head.id);
-                let mut alerts = self.list::<Alert>(&request, ALERTS_MAX).await?.items;
-                alerts.retain(|alert| alert.alert_key == key);
-                if !alerts.is_empty()
-                    && alerts.iter().all(|alert| other_integrations.contains(&alert.integration.id))
-                {
-                    continue;
-                }
-            }
-            incidents.push(incident);
+        let is_foreign = async |incident: &Typed<Incident>| -> Result<bool, Error> {
+            let request = endpoints::LIST_ALERTS.call_at(&incident.head.id);
+            let alerts = self.list::<Alert>(&request, ALERTS_MAX).await?.items;
+            Ok(!alerts.is_empty()
+                && alerts.iter().all(|alert| other_integrations.contains(&alert.integration.id)))
+        };
+        let mut incidents = with_key(self, name).await?;
+        if incidents.is_empty() {
+            incidents.push(self.find_incident(name).await?);
         }
-        open_or_latest(key, incidents)
+        let (open, resolved) = split_by_status(incidents);
+        let mut own = Vec::new();
+        for incident in open.into_iter().chain(resolved) {
+            // A resolved incident matters only if there is no other.
+            if (own.is_empty() || incident.status != IncidentStatus::Resolved)
+                && !is_foreign(&incident).await?
+            {
+                own.push(incident);
+            }
+        }
+        if own.is_empty() {
+            return Err(not_found(format!("incident {name} not found for this routing key")));
+        }
+        open_or_latest(name, own)
     }
 
     /// Fetches the incident with this ID or number.
@@ -129,31 +134,6 @@ impl Client {
             changed.extend(self.page(&call.with_key(self.fresh_key())).await?);
         }
         Ok(changed)
-    }
-
-    /// Resolves the incident that had this dedup key and was open at `at`, if there was exactly one. With several,
-    /// there is no telling which was meant.
-    pub(crate) async fn resolve_incident_open_at(&self, key: &str, at: Timestamp) -> Result<(), Error> {
-        let mut incidents = with_key(self, key).await?;
-        incidents.retain(|incident| {
-            let opened_at = Timestamp::parse(&incident.created_at);
-            let resolved_at = incident.resolved_at.as_deref().and_then(Timestamp::parse);
-            opened_at.is_some_and(|opened_at| opened_at <= at.plus(CLOCK_SKEW_MAX))
-                && resolved_at.is_none_or(|resolved_at| resolved_at >= at.minus(CLOCK_SKEW_MAX))
-        });
-        let services: BTreeSet<_> = incidents.iter().map(|incident| &incident.service.id).collect();
-        let open: Vec<_> =
-            incidents.iter().filter(|incident| incident.status != IncidentStatus::Resolved).collect();
-        if let (1, [incident]) = (services.len(), open.as_slice()) {
-            let update = IncidentUpdate {
-                id: Some(incident.head.id.clone()),
-                kind: Some("incident_reference".to_owned()),
-                status: Some(IncidentStatus::Resolved),
-                ..IncidentUpdate::default()
-            };
-            self.change_incidents(&[update]).await?;
-        }
-        Ok(())
     }
 
     /// Snoozes incidents by ID, and returns their new states. If `if_open` is set, the server skips resolved
@@ -266,8 +246,7 @@ async fn by_key(client: &Client, key: &str) -> Result<Typed<Incident>, Error> {
 
 /// Selects among the incidents that have a dedup key, which are listed newest first.
 fn open_or_latest(key: &str, incidents: Vec<Typed<Incident>>) -> Result<Typed<Incident>, Error> {
-    let (open, resolved): (Vec<_>, Vec<_>) =
-        incidents.into_iter().partition(|incident| incident.status != IncidentStatus::Resolved);
+    let (open, resolved) = split_by_status(incidents);
     if open.len() > 1 {
         let candidate = |incident: &Typed<Incident>| {
             let service = incident.service.summary.as_deref().unwrap_or(&incident.service.id);
@@ -278,15 +257,20 @@ fn open_or_latest(key: &str, incidents: Vec<Typed<Incident>>) -> Result<Typed<In
             candidates: open.iter().map(candidate).collect(),
         });
     }
-    open.into_iter().chain(resolved).next().ok_or_else(|| Error::NotFound {
-        message: format!("incident {key} not found"),
-        path: "/incidents".to_owned(),
-        is_unknown_path: false,
-    })
+    open.into_iter().chain(resolved).next().ok_or_else(|| not_found(format!("incident {key} not found")))
+}
+
+/// Returns the open and the resolved incidents.
+fn split_by_status(incidents: Vec<Typed<Incident>>) -> (Vec<Typed<Incident>>, Vec<Typed<Incident>>) {
+    incidents.into_iter().partition(|incident| incident.status != IncidentStatus::Resolved)
+}
+
+fn not_found(message: String) -> Error {
+    Error::NotFound { message, path: "/incidents".to_owned(), is_unknown_path: false }
 }
 
 /// Returns the latest incidents with this dedup key, newest first.
-async fn with_key(client: &Client, key: &str) -> Result<Vec<Typed<Incident>>, Error> {
+pub(crate) async fn with_key(client: &Client, key: &str) -> Result<Vec<Typed<Incident>>, Error> {
     let request = newest_first().with(param::INCIDENT_KEY, key).with(param::HELD, "all");
     Ok(client.list::<Incident>(&request, 100).await?.items)
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::overtaking::{self, SkippedResolves};
-use super::{Entry, Error, Spool};
+use super::{Entry, Error, Spool, lookup};
 use crate::{Client, events};
 
 #[derive(Debug, Default)]
@@ -180,9 +180,8 @@ async fn deliver(client: &Client, id: &str, entry: &Entry) -> Result<Delivery, c
     // The second part of the file's ID is the event ID.
     let event_id = id.split_once('-').map_or(id, |(_, id)| id);
     events::enqueue(client, event_id, &entry.event).await?;
-    if entry.event[events::ANY_SERVICE_FIELD] == true
-        && let Some(key) = entry.event["dedup_key"].as_str()
-        && let Err(error) = client.resolve_incident_open_at(key, entry.spooled_at).await
+    if entry.is_for_any_service()
+        && let Err(error) = lookup::resolve_on_any_service(client, event_id, entry).await
     {
         return Ok(Delivery::LookupFailed(error));
     }

@@ -7,6 +7,7 @@
 
 mod flush;
 mod lock;
+mod lookup;
 mod overtaking;
 mod retry;
 
@@ -88,7 +89,11 @@ impl Entry {
 
     /// Whether a service or an incident has to be looked up to send the event.
     pub fn needs_token(&self) -> bool {
-        self.event.get(SERVICE_FIELD).is_some() || self.event[ANY_SERVICE_FIELD] == true
+        self.event.get(SERVICE_FIELD).is_some() || self.is_for_any_service()
+    }
+
+    fn is_for_any_service(&self) -> bool {
+        self.event.get(ANY_SERVICE_FIELD).is_some()
     }
 
     /// Returns the routing key, service name or heartbeat key that the event is addressed to.
@@ -167,19 +172,18 @@ impl Spool {
         Ok(events)
     }
 
-    /// Returns the destination of the latest unsent trigger with this dedup key, for the server at `urls`.
-    pub fn trigger_destination(
+    /// Returns the destinations of the unsent triggers with this dedup key, for the server at `urls`.
+    pub fn trigger_destinations(
         &self,
         dedup_key: &str,
         urls: &[String],
-    ) -> Result<Option<Destination>, Error> {
-        let mut entries = self.unsent()?.into_iter().filter_map(|file| file.entry.ok());
-        let trigger = entries.rfind(|entry| {
-            entry.is_for(urls)
-                && entry.event["event_action"] == "trigger"
-                && entry.event["dedup_key"] == dedup_key
-        });
-        Ok(trigger.and_then(|entry| Destination::of(&entry.event)))
+    ) -> Result<BTreeSet<Destination>, Error> {
+        let entries = self.unsent()?.into_iter().filter_map(|file| file.entry.ok());
+        Ok(entries
+            .filter(|entry| entry.is_for(urls) && entry.event["event_action"] == "trigger")
+            .filter(|trigger| trigger.event["dedup_key"] == dedup_key)
+            .filter_map(|trigger| Destination::of(&trigger.event))
+            .collect())
     }
 
     /// Deletes a queued or rejected event. Returns `false` if there is no event with this ID.

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::{Entry, Error, Spool};
 use crate::Client;
-use crate::events::{ANY_SERVICE_FIELD, Destination};
+use crate::events::Destination;
 
 /// The resolves that a flush could not send, with the IDs of their files.
 #[derive(Debug, Default)]
@@ -36,8 +36,9 @@ impl SkippedResolves {
         let mut outdated = Vec::new();
         for (id, mut resolve) in std::mem::take(&mut self.0) {
             if resolve.event["dedup_key"] == key {
-                let is_for_any_service = resolve.event[ANY_SERVICE_FIELD] == true;
-                if is_for_any_service || Destination::of(&resolve.event).as_ref() == Some(&destination) {
+                if resolve.is_for_any_service()
+                    || Destination::of(&resolve.event).as_ref() == Some(&destination)
+                {
                     set_aside(spool, &id, &resolve)?;
                     outdated.push(key.to_owned());
                     continue;

@@ -7,7 +7,7 @@ use pd_client::events::{ANY_SERVICE_FIELD, Destination};
 use pd_client::incidents::IncidentName;
 use pd_client::{Client, Timeouts};
 use pd_wire::event::Enqueue;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::bulk::{self, Bulk};
 use super::change_status::{self, BulkResult, TargetStatus};
@@ -85,6 +85,9 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     if args.event {
         let mut exit = Exit::Ok;
         let mut services = args.bulk.service;
+        if !services.is_empty() && args.delivery.routing_key.is_some() {
+            session.out.warn("ignoring --routing-key, because --service is given");
+        }
         // The server may be unreachable, so contact it only if a comma-separated list needs to be expanded.
         if services.iter().any(|name| name.contains(','))
             && let Some(ids) = resolve_service_ids(&events, &services).await?
@@ -142,7 +145,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     }
 }
 
-/// Looks up the incidents. With `--routing-key`, a dedup key means only the alert that was sent with that routing key.
+/// Looks up the incidents. With `--routing-key`, only those that were triggered with that key count.
 async fn find(
     session: &mut Session,
     client: &Client,
@@ -152,13 +155,13 @@ async fn find(
     let Some(routing_key) = &delivery.routing_key else {
         return selection::find(session, client, names).await;
     };
-    let (keys, others): (Vec<_>, Vec<_>) =
-        names.into_iter().partition(|name| is_dedup_key(name) && !selection::is_numeric(name));
-    let mut lookups = selection::find(session, client, others).await?;
-    for key in keys {
-        match client.find_incident_sent_to(&key, routing_key).await {
+    let (ranges, names): (Vec<_>, Vec<_>) =
+        names.into_iter().partition(|name| is_dedup_key(name) && selection::is_numeric(name));
+    let mut lookups = selection::find(session, client, ranges).await?;
+    for name in names {
+        match client.find_incident_sent_to(&name, routing_key).await {
             Err(error @ pd_client::Error::Ambiguous { .. }) => return Err(error.into()),
-            lookup => lookups.push((key, lookup)),
+            lookup => lookups.push((name, lookup)),
         }
     }
     Ok(lookups)
@@ -197,24 +200,25 @@ fn resolve_event(
     let event =
         Enqueue { event_action: Some("resolve".into()), dedup_key: Some(key.into()), ..Enqueue::default() };
     let mut event = serde_json::to_value(&event)?;
-    match scope {
-        Scope::RoutingKey => trigger::set_destination(&mut event, None, delivery, client)?,
-        Scope::Service(name) => trigger::set_destination(&mut event, Some(name), delivery, client)?,
-        // A trigger that is still queued has no incident to look up, so the resolve follows it.
-        Scope::AnyService => match queued_trigger_destination(session, client, key) {
-            Some(destination) => destination.set_on(&mut event),
-            None => {
-                trigger::set_destination(&mut event, None, delivery, client)?;
-                event[ANY_SERVICE_FIELD] = true.into();
+    let service = if let Scope::Service(name) = scope { Some(name) } else { None };
+    trigger::set_destination(&mut event, service, delivery, client)?;
+    if matches!(scope, Scope::AnyService) {
+        match queued_trigger_destinations(session, client, key).as_slice() {
+            [] => event[ANY_SERVICE_FIELD] = json!({}),
+            [only] if Destination::of(&event).as_ref() != Some(only) => {
+                event[ANY_SERVICE_FIELD] = json!(only)
             }
-        },
+            // The trigger has the same routing key, or the dedup key is ambiguous.
+            _ => {}
+        }
     }
     Ok(event)
 }
 
-/// A spool that cannot be read must not keep the resolve from being sent.
-fn queued_trigger_destination(session: &Session, client: &Client, key: &str) -> Option<Destination> {
-    session.spool().ok()?.trigger_destination(key, &client.target().url_strings()).ok()?
+/// A spool that cannot be read must not keep the resolve from being sent, so it counts as empty.
+fn queued_trigger_destinations(session: &Session, client: &Client, key: &str) -> Vec<Destination> {
+    let Ok(spool) = session.spool() else { return Vec::new() };
+    spool.trigger_destinations(key, &client.target().url_strings()).into_iter().flatten().collect()
 }
 
 async fn send_events(

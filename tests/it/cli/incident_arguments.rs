@@ -157,4 +157,8 @@ fn dedup_key_that_two_services_share_is_never_guessed() {
         office.run(&format!("pd resolve disk --routing-key {}", keys[0]));
         assert_eq!([1, 2].map(|number| status(&office, number)), ["resolved", "triggered"]);
     }
+    for arguments in ["disk --routing-key typo".to_owned(), format!("2 --routing-key {}", keys[0])] {
+        let error = office.run_with_exit_code(5, &format!("pd resolve {arguments}"));
+        assert_contains_all(&error, &["not found for this routing key"]);
+    }
 }

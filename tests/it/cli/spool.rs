@@ -200,27 +200,31 @@ async fn resolve_is_still_sent_after_a_trigger_for_another_service_has_overtaken
 }
 
 #[tokio::test]
-async fn queued_resolve_follows_its_queued_trigger_to_the_service() {
-    let mut fake = MockServer::stopped();
-    let machine = Machine::with(&fake);
-    assert_eq!(machine.pd("trigger full -k disk --service P000001").await.code, 8);
-    assert_eq!(machine.pd("resolve disk").await.code, 8);
-    fake.listen();
-    assert_eq!(machine.pd("spool flush").await.code, 0);
-    let keys: Vec<_> = fake.events().iter().map(|event| event["routing_key"].clone()).collect();
-    assert_eq!(keys, [SECOND_KEY, SECOND_KEY]);
-}
-
-#[tokio::test]
-async fn queued_resolve_keeps_its_explicit_routing_key() {
-    let mut fake = MockServer::stopped();
-    let machine = Machine::with(&fake);
-    assert_eq!(machine.pd("trigger full -k disk").await.code, 8);
-    assert_eq!(machine.pd(&format!("resolve disk --routing-key {SECOND_KEY}")).await.code, 8);
-    fake.listen();
-    assert_eq!(machine.pd("spool flush").await.code, 0);
-    let keys: Vec<_> = fake.events().iter().map(|event| event["routing_key"].clone()).collect();
-    assert_eq!(keys, [KEY, SECOND_KEY]);
+async fn queued_resolve_follows_a_queued_trigger_only_if_that_is_unambiguous() {
+    let cases: [(&[&str], &[&str]); 4] = [
+        (&["trigger a -k disk --service P000001", "resolve disk"], &[KEY, SECOND_KEY]),
+        (&["trigger a -k disk", "trigger b -k disk --service P000001", "resolve disk"], &[KEY]),
+        (&["trigger a -k disk", &format!("resolve disk --routing-key {SECOND_KEY}")], &[SECOND_KEY]),
+        // Two services already have this key.
+        (&["trigger a -k queue --service P000001", "resolve queue"], &[KEY]),
+    ];
+    for (lines, resolved_keys) in cases {
+        let mut fake = MockServer::stopped();
+        fake.change_incident(12, |incident| {
+            incident["incident_key"] = "queue".into();
+            incident["service"]["id"] = "P000001".into();
+        });
+        let machine = Machine::with(&fake);
+        for line in lines {
+            assert_eq!(machine.pd(line).await.code, 8, "{line}");
+        }
+        fake.listen();
+        assert_eq!(machine.pd("spool flush").await.code, 0);
+        let mut resolves = fake.events();
+        resolves.retain(|event| event["event_action"] == "resolve");
+        let keys: Vec<_> = resolves.iter().map(|event| event["routing_key"].as_str().unwrap()).collect();
+        assert_eq!(keys, resolved_keys, "{lines:?}");
+    }
 }
 
 #[tokio::test]
@@ -239,6 +243,12 @@ async fn queued_resolve_closes_only_the_one_incident_that_had_the_key() {
     let cases = [
         ("it is on another service", json!({}), json!({}), "resolved"),
         ("it opened later", json!({"created_at": "2099-01-01T00:00:00Z"}), json!({}), "acknowledged"),
+        (
+            "another alert has joined",
+            json!({"alert_counts": {"all": 2, "triggered": 2, "resolved": 0}}),
+            json!({}),
+            "acknowledged",
+        ),
         ("two had the key", json!({}), json!({"incident_key": "queue"}), "acknowledged"),
     ];
     for (case, own_fields, other_fields, expected) in cases {
