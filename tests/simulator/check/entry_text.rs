@@ -107,8 +107,8 @@ fn notify_fact(fact: &Notify) -> String {
         Notify::NotificationsClaimed { ids, deadline, .. } => {
             format!("claims notification {} until {}", list(ids), deadline.to_iso_millis())
         }
-        Notify::NotificationPostponed { ids, reason, .. } => {
-            format!("notification {} postponed: {reason}", list(ids))
+        Notify::NotificationPostponed { ids, due, reason, .. } => {
+            format!("notification {} postponed until {}: {reason}", list(ids), due.to_iso_millis())
         }
         Notify::NotificationEnded { id, outcome, .. } => format!("notification {id} ended: {outcome:?}"),
         Notify::NotificationsCancelled { ids, reason, .. } => {

@@ -129,7 +129,7 @@ impl Checker {
                 }),
             )
             .chain(self.forwards.missing(before))
-            .chain(self.subscriptions.missing(before))
+            .chain(self.subscriptions.missing(self.notify.state(), before, self.true_now()))
             .collect()
     }
 }

@@ -2,6 +2,7 @@
 //! ID.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_domain::fact::Fact;
@@ -10,10 +11,18 @@ use pd_domain::incident::event_type::EventType;
 use pd_domain::notification::id::NotificationId;
 use pd_domain::notification::purpose::Purpose;
 use pd_domain::notify;
+use pd_domain::notify::state::State as NotifyState;
 use pd_domain::state::State;
+use pd_domain::user::Channel;
 use pd_pipeline::notify::transport::Message;
 
 use crate::providers::id_of;
+
+/// After this many attempts, the delay before the next can exceed the time that the check allows for delivery. A
+/// notification gets there when servers with very different clocks expire each other's claims.
+const LONG_BACKOFF_ATTEMPTS: u32 = 8;
+/// The longest delay between a subscription's attempts.
+const BACKOFF_MAX: Duration = Duration::from_mins(10);
 
 #[derive(Clone, Default)]
 pub(super) struct SubscriptionChecks {
@@ -76,13 +85,25 @@ impl SubscriptionChecks {
             .then(|| format!("the subscription gets {:?} of #{number}, but {expected:?} is next", event.what))
     }
 
-    /// Reports events that happened before the given time and were never received.
-    pub(super) fn missing(&self, before: Timestamp) -> Vec<String> {
+    /// Reports events that happened before the given time and were never received, unless a long backoff holds them up.
+    pub(super) fn missing(&self, notify: &NotifyState, before: Timestamp, now: Timestamp) -> Vec<String> {
+        let backing_off: BTreeSet<_> = notify
+            .notifications
+            .iter()
+            .filter(|(_, message)| message.contact.channel == Channel::Subscription)
+            .filter(|(_, message)| message.attempts >= LONG_BACKOFF_ATTEMPTS)
+            .filter(|(_, message)| message.due > before && message.due.since(now) <= BACKOFF_MAX)
+            .filter_map(|(id, _)| notify.pages.get(&id.page())?.number)
+            .collect();
         let missing = |(number, history): (&IncidentNumber, &History)| {
             let (event_type, _) =
                 history.events.get(history.received.len()).filter(|(_, at)| *at < before)?;
             Some(format!("the subscription never got {event_type:?} of #{number}"))
         };
-        self.incidents.iter().filter_map(missing).collect()
+        self.incidents
+            .iter()
+            .filter(|(number, _)| !backing_off.contains(*number))
+            .filter_map(missing)
+            .collect()
     }
 }
