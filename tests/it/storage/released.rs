@@ -211,7 +211,7 @@ struct Release {
 }
 
 /// The releases to test. Add a release here whenever it introduces a new storage format.
-const RELEASES: [Release; 7] = [
+const RELEASES: [Release; 8] = [
     Release { commit: "15bf717", format: 1, days: ["2026-12-18", "2026-12-23"] },
     Release { commit: "f366fb7", format: 2, days: ["2026-12-22", "2026-12-27"] },
     Release { commit: "95345be", format: 3, days: ["2026-12-24", "2026-12-29"] },
@@ -219,6 +219,7 @@ const RELEASES: [Release; 7] = [
     Release { commit: "c7cfcbd", format: 5, days: ["2026-12-26", "2026-12-31"] },
     Release { commit: "aead8df3", format: 6, days: ["2026-12-27", "2027-01-01"] },
     Release { commit: "e2dc4287", format: 7, days: ["2026-12-30", "2027-01-04"] },
+    Release { commit: "5eb13878", format: 8, days: ["2027-01-04", "2027-01-09"] },
 ];
 
 impl Release {
@@ -247,7 +248,9 @@ fn installation(release: &Release) -> Rig {
 fn upgrade(rig: &mut Rig, release: &Release) {
     // Simulate an earlier start that was killed during its backup.
     let partial = rig.data().join(".backup-format-partial");
-    fs::create_dir(&partial).unwrap();
+    if release.format < NEWEST {
+        fs::create_dir(&partial).unwrap();
+    }
     rig.up();
     rig.wait_until("the data use the newest format", LIMIT, || {
         let status = rig.rest("GET", "/status", None)["status"].take();
@@ -384,6 +387,23 @@ fn log_entries(body: &mut Value) -> Vec<&mut Value> {
     body.get_mut("log_entries").and_then(Value::as_array_mut).into_iter().flatten().collect()
 }
 
+/// Removes what format 8 added to a response, so that the rest can be compared with the recorded `responses`.
+fn remove_format_8_additions(path: &str, new: &mut Value, responses: &BTreeMap<String, Value>) {
+    if let Some(findings) = new.pointer_mut("/body/check/findings").and_then(Value::as_array_mut) {
+        findings.retain(|finding| finding["type"] != "heartbeat_never_pinged");
+        let added =
+            findings.extract_if(.., |finding| finding["type"] == "global_rule_silences_teams").count();
+        let warnings = &mut new["body"]["check"]["warnings"];
+        *warnings = (warnings.as_u64().unwrap() - added as u64).into();
+    }
+    // Earlier releases left a log entry's teams empty. They must now be those of its incident.
+    for entry in log_entries(&mut new["body"]) {
+        let incident = &responses[&format!("/incidents/{}", entry["incident"]["id"].as_str().unwrap())];
+        assert_eq!(entry["teams"], incident["body"]["incident"]["teams"], "{path}");
+        entry["teams"] = Value::Array(Vec::new());
+    }
+}
+
 /// Compares every response with the recorded one. Fails if a difference is not listed in [`INTENDED_CHANGES`], or
 /// if a listed change does not occur. Differences in the wording of the [`REWORDED`] fields are allowed.
 fn check_responses(rig: &Rig, release: &Release) {
@@ -397,19 +417,8 @@ fn check_responses(rig: &Rig, release: &Release) {
     for (path, old) in &responses {
         let mut found = Vec::new();
         let mut new = fetch(rig, release, path);
-        // These findings are new in format 8. Removing them keeps all other findings subject to the comparison.
-        if let Some(findings) = new.pointer_mut("/body/check/findings").and_then(Value::as_array_mut) {
-            findings.retain(|finding| finding["type"] != "heartbeat_never_pinged");
-            let added =
-                findings.extract_if(.., |finding| finding["type"] == "global_rule_silences_teams").count();
-            let warnings = &mut new["body"]["check"]["warnings"];
-            *warnings = (warnings.as_u64().unwrap() - added as u64).into();
-        }
-        // Earlier releases left a log entry's teams empty. They must now be those of its incident.
-        for entry in log_entries(&mut new["body"]) {
-            let incident = &responses[&format!("/incidents/{}", entry["incident"]["id"].as_str().unwrap())];
-            assert_eq!(entry["teams"], incident["body"]["incident"]["teams"], "{path}");
-            entry["teams"] = Value::Array(Vec::new());
+        if release.format < 8 {
+            remove_format_8_additions(path, &mut new, &responses);
         }
         compare("", &old["body"], &new["body"], &mut found);
         found.retain(|(_, before, after)| !is_corrected_explanation(&old["body"], before, after));

@@ -1,0 +1,22 @@
+# What format 8 added. `../15bf717/make.sh` runs this after its own incidents, with its functions and variables.
+# shellcheck disable=SC2154
+
+# shellcheck disable=SC1091
+source "$here/../e2dc4287/more.sh"
+
+pd user default-role responder
+pd team create payments ann@example.org
+pd team set payments --default-role observer --yes
+pd channel create payments-list email payments@example.org --team payments
+echo 'scope = "own"' > limited.toml
+add opsgenie --name limited --settings limited.toml > made
+ann calendar import leave.ics --name 'courses of Ann' --user ann@example.org --zone Europe/Berlin
+
+# An alert that fires again after its snoozed incident was resolved.
+# shellcheck disable=SC2034 # `next` counts on from here.
+n=$(pd api GET /incidents -f date_range=all -f total=true -f 'statuses[]=triggered' -f 'statuses[]=acknowledged' \
+  -f 'statuses[]=resolved' -f held=all --jq .total)
+next "$checkout" trigger flapping 'the cache is cold' shop-11 critical cache
+ann snooze flapping --for 1h
+event "$checkout" resolve flapping 'the cache is warm' shop-11 critical cache
+event "$checkout" trigger flapping 'the cache is cold again' shop-11 critical cache
