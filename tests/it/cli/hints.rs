@@ -15,7 +15,7 @@ bridge 1 --clear => no need to remove the bridge of #1 disk full; nothing change
 integration add shop grafana => would add the integration grafana
 maintenance create --service sho --weekly fri --at 6:00 --for 2h --if true => would create a maintenance window for shop every Fri at 06:00 Europe/Berlin for 2h if true
 escalate 1 --level 2 => would escalate #1 disk full to level 2
-snooze 1 --until '2027-01-05 09:00' => would snooze #1 disk full until Tue 5 Jan 2027 09:00 Europe/Berlin";
+snooze 1 --until '2038-01-05 09:00' => would snooze #1 disk full until Tue 5 Jan 2038 09:00 Europe/Berlin";
 
 /// Each line has an exit code, a command and part of its error.
 const HINTS: &str = "\
@@ -40,7 +40,8 @@ const HINTS: &str = "\
 2 trigger '-5 degrees' => as a value
 5 trigger down --service edge => `pd integration add edge events`";
 
-const MONDAY: Option<&str> = Some("2027-01-04T10:00:00Z");
+/// The test clock only moves forward, so this must be in the future.
+const MONDAY: Option<&str> = Some("2038-01-04T10:00:00Z");
 
 #[test]
 fn previews_name_the_new_value() {
@@ -112,15 +113,15 @@ fn maintenance_times_are_shown_in_the_local_zone() {
     let office = office_at(MONDAY);
     let create = "TZ=Europe/Berlin pd maintenance create deploy --service shop --start 'today 20:00'";
     let reversed = format!("{create} --end 'today 19:00'");
-    assert_contains_all(&office.run_with_exit_code(1, &reversed), &["Mon 4 Jan 2027 19:00 Europe/Berlin"]);
+    assert_contains_all(&office.run_with_exit_code(1, &reversed), &["Mon 4 Jan 2038 19:00 Europe/Berlin"]);
     assert_contains_all(
         &office.run_with_exit_code(1, &format!("{reversed} -o json")),
-        &["2027-01-04T18:00:00Z"],
+        &["2038-01-04T18:00:00Z"],
     );
 
     office.run(&format!("{create} --for 2h"));
     let set = "TZ=Europe/Berlin pd maintenance set deploy --start 'today 12:00'";
-    let times = "10h, from Mon 4 Jan 2027 12:00 to Mon 4 Jan 2027 22:00 Europe/Berlin";
+    let times = "10h, from Mon 4 Jan 2038 12:00 to Mon 4 Jan 2038 22:00 Europe/Berlin";
     assert_contains_all(&office.run(&format!("{set} --dry-run")), &[&format!("would last {times}")]);
     assert_contains_all(&office.run(set), &[&format!("lasts {times}")]);
 }

@@ -62,7 +62,7 @@ fn likely_mistakes_get_a_warning() {
 
 #[test]
 fn offboarding_a_stand_in_warns_about_uncovered_time_off() {
-    let office = office_at(Some("2027-01-04T10:00:00Z"));
+    let office = office_at(Some("2038-01-04T10:00:00Z"));
     office.run("pd schedule create desk --weekly bob,carol --zone UTC; pd away 'next week' --user carol");
     assert_contains_all(
         &office.run("pd user offboard bob --to carol --dry-run"),
