@@ -58,6 +58,14 @@ pub enum Error {
         /// The ID and title of each match.
         candidates: Vec<String>,
     },
+    /// Several open incidents have a dedup key.
+    #[error("`{key}` is ambiguous ({} matches){}", candidates.len(), format_candidates(candidates))]
+    SharedDedupKey {
+        key: String,
+        newest_id: String,
+        /// The number, title and service of each incident, newest first.
+        candidates: Vec<String>,
+    },
     /// The request uses a `pd` extension, but the server is PagerDuty.
     #[error("{path} is a pd extension that this server does not support")]
     PdOnly { path: String },

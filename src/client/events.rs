@@ -18,9 +18,6 @@ use super::typed::Typed;
 
 /// The event field that holds the service's name until its routing key has been looked up.
 pub const SERVICE_FIELD: &str = "service";
-/// The event field that marks a resolve whose incident could not be looked up, and may therefore be on any service.
-/// It is an object, which holds the [`Destination`] of the key's trigger if that was queued too.
-pub const ANY_SERVICE_FIELD: &str = "any_service";
 
 /// Where an event is sent.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -45,12 +42,18 @@ impl Destination {
         }
     }
 
-    /// Whether both destinations have the same routing key, or that cannot be ruled out.
-    pub(crate) async fn may_equal(&self, other: &Self, client: &Client) -> Result<bool, Error> {
-        Ok(match (self.only_key(client).await?, other.only_key(client).await?) {
-            (Some(key), Some(other_key)) => key.eq_ignore_ascii_case(&other_key),
-            _ => true,
-        })
+    /// Whether one of the other destinations has the same routing key, or that cannot be ruled out.
+    pub(crate) async fn may_be_among(&self, others: &BTreeSet<Self>, client: &Client) -> Result<bool, Error> {
+        if others.is_empty() {
+            return Ok(false);
+        }
+        let Some(key) = self.only_key(client).await? else { return Ok(true) };
+        for other in others {
+            if other.only_key(client).await?.is_none_or(|other_key| key.eq_ignore_ascii_case(&other_key)) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     async fn only_key(&self, client: &Client) -> Result<Option<String>, Error> {
@@ -166,9 +169,6 @@ pub async fn enqueue(client: &Client, id: &str, event: &Value) -> Result<Value, 
 /// Returns an error if the service lookup fails, as described for [`routing_key`].
 pub async fn request(client: &Client, event: &Value) -> Result<Request, Error> {
     let mut event = event.clone();
-    if let Some(fields) = event.as_object_mut() {
-        fields.remove(ANY_SERVICE_FIELD);
-    }
     let mut service_without_key = None;
     if let Some(service) = event.as_object_mut().and_then(|event| event.remove(SERVICE_FIELD)) {
         let (service, integration) = find_service(client, service.as_str().unwrap_or_default()).await?;

@@ -2,7 +2,6 @@
 
 use pd_base::time::Timestamp;
 use pd_wire::endpoint::Call;
-use pd_wire::rest::alert::Alert;
 use pd_wire::rest::dry_run::DryRunOutcome;
 use pd_wire::rest::envelope::{Many, Paged};
 use pd_wire::rest::incident::{BulkSnooze, Incident, IncidentStatus, IncidentUpdate, Snooze};
@@ -10,7 +9,6 @@ use pd_wire::rest::reference::ReferenceInput;
 use pd_wire::{endpoints, param};
 
 use super::error::Error;
-use super::events;
 use super::http::Client;
 use super::typed::Typed;
 
@@ -44,8 +42,6 @@ impl IncidentName {
 
 /// Maximum number of recent incidents to search when looking up an incident number or an ID prefix.
 const LATEST_MAX: usize = 1_000;
-/// Maximum number of an incident's alerts to search for an integration.
-const ALERTS_MAX: usize = 1_000;
 
 impl Client {
     /// Finds an incident by number, ID or dedup key. If several incidents share the dedup key, the open incident is
@@ -53,8 +49,8 @@ impl Client {
     /// recent incidents.
     ///
     /// # Errors
-    /// Returns [`Error::NotFound`] if no incident matches, or [`Error::Ambiguous`] if an ID prefix matches several, or
-    /// several open incidents have the dedup key.
+    /// Returns [`Error::NotFound`] if no incident matches, [`Error::Ambiguous`] if an ID prefix matches several, or
+    /// [`Error::SharedDedupKey`] if several open incidents have the dedup key.
     pub async fn find_incident(&self, name: &str) -> Result<Typed<Incident>, Error> {
         let found = match IncidentName::guess(name) {
             IncidentName::Number(text) | IncidentName::Id(text) => self.incident(&text).await,
@@ -75,43 +71,6 @@ impl Client {
             }
             (found, _) => found,
         }
-    }
-
-    /// Like [`Self::find_incident`], but ignores incidents whose alerts were sent with another routing key, and prefers
-    /// a dedup key to a number.
-    ///
-    /// # Errors
-    /// Fails in the same way as [`Self::find_incident`].
-    pub async fn find_incident_sent_to(
-        &self,
-        name: &str,
-        routing_key: &str,
-    ) -> Result<Typed<Incident>, Error> {
-        let other_integrations = events::integrations_without_key(self, routing_key).await?;
-        let is_foreign = async |incident: &Typed<Incident>| -> Result<bool, Error> {
-            let request = endpoints::LIST_ALERTS.call_at(&incident.head.id);
-            let alerts = self.list::<Alert>(&request, ALERTS_MAX).await?.items;
-            Ok(!alerts.is_empty()
-                && alerts.iter().all(|alert| other_integrations.contains(&alert.integration.id)))
-        };
-        let mut incidents = with_key(self, name).await?;
-        if incidents.is_empty() {
-            incidents.push(self.find_incident(name).await?);
-        }
-        let (open, resolved) = split_by_status(incidents);
-        let mut own = Vec::new();
-        for incident in open.into_iter().chain(resolved) {
-            // A resolved incident matters only if there is no other.
-            if (own.is_empty() || incident.status != IncidentStatus::Resolved)
-                && !is_foreign(&incident).await?
-            {
-                own.push(incident);
-            }
-        }
-        if own.is_empty() {
-            return Err(not_found(format!("incident {name} not found for this routing key")));
-        }
-        open_or_latest(name, own)
     }
 
     /// Fetches the incident with this ID or number.
@@ -192,6 +151,11 @@ impl Client {
     }
 }
 
+/// Builds the update for one incident in a batch request.
+pub fn update_of(id: &str, fields: IncidentUpdate) -> IncidentUpdate {
+    IncidentUpdate { id: Some(id.to_owned()), kind: Some("incident_reference".to_owned()), ..fields }
+}
+
 fn snooze_call(ids: &[&str], seconds: u64, until: Option<Timestamp>, if_open: bool) -> Call<Paged<Incident>> {
     let incidents = ids.iter().map(|id| ReferenceInput::incident(*id)).collect();
     let until = until.map(Timestamp::to_iso);
@@ -207,7 +171,7 @@ pub fn newest_first() -> Call<Paged<Incident>> {
 }
 
 /// Whether `name` could be an ID prefix: `Q` followed by at least three more characters.
-fn is_id_prefix(name: &str) -> bool {
+pub(crate) fn is_id_prefix(name: &str) -> bool {
     let plain = name.chars().all(|c| c.is_ascii_alphanumeric());
     plain && (4..14).contains(&name.len()) && name.starts_with(['Q', 'q'])
 }
@@ -245,15 +209,16 @@ async fn by_key(client: &Client, key: &str) -> Result<Typed<Incident>, Error> {
 }
 
 /// Selects among the incidents that have a dedup key, which are listed newest first.
-fn open_or_latest(key: &str, incidents: Vec<Typed<Incident>>) -> Result<Typed<Incident>, Error> {
+pub(crate) fn open_or_latest(key: &str, incidents: Vec<Typed<Incident>>) -> Result<Typed<Incident>, Error> {
     let (open, resolved) = split_by_status(incidents);
-    if open.len() > 1 {
+    if let [newest, _, ..] = open.as_slice() {
         let candidate = |incident: &Typed<Incident>| {
             let service = incident.service.summary.as_deref().unwrap_or(&incident.service.id);
             format!("#{} {} ({service})", incident.incident_number, incident.title)
         };
-        return Err(Error::Ambiguous {
-            name: key.to_owned(),
+        return Err(Error::SharedDedupKey {
+            key: key.to_owned(),
+            newest_id: newest.head.id.clone(),
             candidates: open.iter().map(candidate).collect(),
         });
     }
@@ -261,11 +226,13 @@ fn open_or_latest(key: &str, incidents: Vec<Typed<Incident>>) -> Result<Typed<In
 }
 
 /// Returns the open and the resolved incidents.
-fn split_by_status(incidents: Vec<Typed<Incident>>) -> (Vec<Typed<Incident>>, Vec<Typed<Incident>>) {
+pub(crate) fn split_by_status(
+    incidents: Vec<Typed<Incident>>,
+) -> (Vec<Typed<Incident>>, Vec<Typed<Incident>>) {
     incidents.into_iter().partition(|incident| incident.status != IncidentStatus::Resolved)
 }
 
-fn not_found(message: String) -> Error {
+pub(crate) fn not_found(message: String) -> Error {
     Error::NotFound { message, path: "/incidents".to_owned(), is_unknown_path: false }
 }
 

@@ -233,8 +233,7 @@ fn client_error(error: &pd_client::Error) -> (Exit, Option<String>) {
             let service = escape(&shell_quote(service));
             (Exit::NotFound, Some(format!("add one with `pd integration add {service} events`")))
         }
-        // Incidents that share a dedup key are listed by number.
-        Error::Ambiguous { candidates, .. } if candidates.iter().all(|line| line.starts_with('#')) => {
+        Error::SharedDedupKey { .. } => {
             (Exit::Usage, Some("use the incident number; `pd resolve` also accepts --routing-key".to_owned()))
         }
         Error::Ambiguous { .. } => {

@@ -180,8 +180,8 @@ async fn deliver(client: &Client, id: &str, entry: &Entry) -> Result<Delivery, c
     // The second part of the file's ID is the event ID.
     let event_id = id.split_once('-').map_or(id, |(_, id)| id);
     events::enqueue(client, event_id, &entry.event).await?;
-    if entry.is_for_any_service()
-        && let Err(error) = lookup::resolve_on_any_service(client, event_id, entry).await
+    if let Some(pending) = &entry.pending_lookup
+        && let Err(error) = lookup::resolve_on_any_service(client, event_id, entry, pending).await
     {
         return Ok(Delivery::LookupFailed(error));
     }

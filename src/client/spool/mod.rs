@@ -22,13 +22,14 @@ use serde_json::Value;
 
 pub use flush::{FlushResult, flush};
 pub use lock::Lock;
+pub use lookup::PendingLookup;
 pub use overtaking::SkippedResolves;
 pub use retry::{BACKOFF, BackgroundLock, Progress, SenderId};
 
 use pd_base::clock::Clock;
 use pd_base::time::Timestamp;
 
-use super::events::{ANY_SERVICE_FIELD, Destination, SERVICE_FIELD};
+use super::events::{Destination, SERVICE_FIELD};
 use super::private_file;
 
 /// Maximum number of events in the spool, including rejected ones.
@@ -70,6 +71,8 @@ pub struct Entry {
     /// For a resolve, the destinations of the triggers with its dedup key that were sent ahead of it.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub overtaken_by: BTreeSet<Destination>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pending_lookup: Option<PendingLookup>,
 }
 
 impl Entry {
@@ -89,11 +92,7 @@ impl Entry {
 
     /// Whether a service or an incident has to be looked up to send the event.
     pub fn needs_token(&self) -> bool {
-        self.event.get(SERVICE_FIELD).is_some() || self.is_for_any_service()
-    }
-
-    fn is_for_any_service(&self) -> bool {
-        self.event.get(ANY_SERVICE_FIELD).is_some()
+        self.event.get(SERVICE_FIELD).is_some() || self.pending_lookup.is_some()
     }
 
     /// Returns the routing key, service name or heartbeat key that the event is addressed to.
@@ -323,6 +322,7 @@ mod tests {
             rejected: None,
             is_retried: false,
             overtaken_by: BTreeSet::new(),
+            pending_lookup: None,
         }
     }
 

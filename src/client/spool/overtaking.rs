@@ -36,7 +36,7 @@ impl SkippedResolves {
         let mut outdated = Vec::new();
         for (id, mut resolve) in std::mem::take(&mut self.0) {
             if resolve.event["dedup_key"] == key {
-                if resolve.is_for_any_service()
+                if resolve.pending_lookup.is_some()
                     || Destination::of(&resolve.event).as_ref() == Some(&destination)
                 {
                     set_aside(spool, &id, &resolve)?;
@@ -56,12 +56,7 @@ impl SkippedResolves {
 /// Whether a trigger that overtook this resolve may be for the same alert.
 pub(super) async fn is_outdated(client: &Client, resolve: &Entry) -> Result<bool, crate::Error> {
     let Some(destination) = Destination::of(&resolve.event) else { return Ok(false) };
-    for other in &resolve.overtaken_by {
-        if destination.may_equal(other, client).await? {
-            return Ok(true);
-        }
-    }
-    Ok(false)
+    destination.may_be_among(&resolve.overtaken_by, client).await
 }
 
 pub(super) fn set_aside(spool: &Spool, id: &str, resolve: &Entry) -> Result<(), Error> {

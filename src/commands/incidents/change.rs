@@ -7,7 +7,7 @@ use pd_wire::rest::dry_run::DryRunOutcome;
 use pd_wire::rest::incident::{self, Incident, IncidentStatus, IncidentUpdate, NewAssignment};
 use pd_wire::rest::reference::ReferenceInput;
 
-use super::change_status::{self, BulkResult, IncidentArgs};
+use super::change_status::{BulkResult, IncidentArgs};
 use super::message_option::{self, NoteOption};
 use super::{notified, priorities, selection, view};
 use crate::arguments::Suggested;
@@ -293,7 +293,7 @@ async fn change(
     let names = incident_names(args.incidents)?;
     session.out.check_columns(&view::INCIDENT_COLUMNS)?;
     let client = session.client().await?;
-    let lookups = selection::find(session, &client, names).await?;
+    let lookups = selection::find(session, &client, names, selection::Choice::Unique).await?;
     if note.is_some() {
         message_option::check_quoted(&lookups)?;
     }
@@ -311,8 +311,10 @@ async fn change(
             Ok(incident) => before.push(incident),
         }
     }
-    let changes: Vec<_> =
-        before.iter().map(|incident| change_status::update_of(&incident.head.id, fields(incident))).collect();
+    let changes: Vec<_> = before
+        .iter()
+        .map(|incident| pd_client::incidents::update_of(&incident.head.id, fields(incident)))
+        .collect();
     let is_dry_run = result.dry_run;
     let mut outcomes = Vec::new();
     let submit = async |changes: &[IncidentUpdate]| {

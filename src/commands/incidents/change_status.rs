@@ -1,10 +1,10 @@
-//! Finds incidents and changes their status, for `pd ack`, `pd resolve`, `pd snooze` and `pd unack`.
+//! Changes the status of incidents, for `pd ack`, `pd resolve`, `pd snooze` and `pd unack`.
 
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
 use pd_base::text::count_of;
 use pd_base::time::Timestamp;
+use pd_client::incidents::update_of;
 use pd_client::{Client, Typed};
 use pd_wire::endpoints;
 use pd_wire::rest::dry_run::DryRunOutcome;
@@ -19,8 +19,6 @@ use crate::error::{CliError, Exit, report};
 use crate::output::TimeFormat;
 use crate::session::Session;
 use crate::time_args;
-
-const CONCURRENT_LOOKUPS: usize = 8;
 
 /// The status that a command sets.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -128,11 +126,6 @@ impl TargetStatus {
             _ => StatusCheck::Change,
         }
     }
-}
-
-/// Builds the update for one incident in a batch request.
-pub(crate) fn update_of(id: &str, fields: IncidentUpdate) -> IncidentUpdate {
-    IncidentUpdate { id: Some(id.to_owned()), kind: Some("incident_reference".to_owned()), ..fields }
 }
 
 enum StatusCheck {
@@ -291,36 +284,6 @@ fn contains_word(text: &str, name: &str) -> bool {
     })
 }
 
-/// Looks up incidents by name concurrently. The results are in the same order as `names`.
-pub(crate) async fn find_all(
-    client: &Client,
-    names: &[String],
-) -> Vec<Result<Typed<Incident>, pd_client::Error>> {
-    futures_util::stream::iter(names.iter().map(|name| find_kept(client, name)))
-        .buffered(CONCURRENT_LOOKUPS)
-        .collect()
-        .await
-}
-
-async fn find_kept(client: &Client, name: &str) -> Result<Typed<Incident>, pd_client::Error> {
-    follow_duplicates(client, client.find_incident(name).await?).await
-}
-
-/// If the incident turned out to be a duplicate after a database outage, returns the one that was kept, so that the
-/// number from a page keeps working.
-pub(super) async fn follow_duplicates(
-    client: &Client,
-    mut incident: Typed<Incident>,
-) -> Result<Typed<Incident>, pd_client::Error> {
-    const DUPLICATES_MAX: usize = 10;
-    for _ in 0..DUPLICATES_MAX {
-        let Some(reason) = incident.resolve_reason.as_ref().filter(|reason| reason.duplicate) else { break };
-        let Some(kept) = reason.incident.as_ref().map(|kept| kept.id.clone()) else { break };
-        incident = client.find_incident(&kept).await?;
-    }
-    Ok(incident)
-}
-
 /// Sets the status of the named incidents. In a dry run, only prints what would change.
 pub(crate) async fn change_by_name(
     session: &mut Session,
@@ -331,7 +294,7 @@ pub(crate) async fn change_by_name(
 ) -> anyhow::Result<Exit> {
     session.out.check_columns(&view::INCIDENT_COLUMNS)?;
     let client = session.client().await?;
-    let found = selection::find(session, &client, names).await?;
+    let found = selection::find(session, &client, names, selection::Choice::Unique).await?;
     if result.note.is_some() {
         message_option::check_quoted(&found)?;
     }

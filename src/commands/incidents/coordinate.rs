@@ -8,7 +8,7 @@ use pd_wire::rest::envelope::{Many, Paged};
 use pd_wire::rest::incident::{ConferenceBridge, ConferenceBridgeUpdate, Incident, IncidentUpdate};
 use pd_wire::rest::reference::ReferenceInput;
 
-use super::{change_status, view};
+use super::view;
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
 use crate::lookup;
@@ -176,7 +176,7 @@ pub async fn rename(session: &mut Session, args: Rename) -> anyhow::Result<Exit>
 }
 
 fn request(incident: &Incident, change: IncidentUpdate) -> Call<Paged<Incident>> {
-    endpoints::UPDATE_INCIDENTS.send(Many(vec![change_status::update_of(&incident.head.id, change)]))
+    endpoints::UPDATE_INCIDENTS.send(Many(vec![pd_client::incidents::update_of(&incident.head.id, change)]))
 }
 
 async fn update(client: &Client, call: Call<Paged<Incident>>) -> anyhow::Result<Typed<Incident>> {

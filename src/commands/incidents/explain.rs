@@ -6,10 +6,11 @@ use pd_client::{Typed, times};
 use pd_wire::endpoints;
 use pd_wire::rest::analysis::Explanation;
 
+use super::selection::find_to_read;
 use crate::error::Exit;
 use crate::lookup;
 use crate::output::{TimeFormat, Tone, escape};
-use crate::session::{Session, find_incident};
+use crate::session::Session;
 use crate::time_args;
 
 const EXAMPLES: &str = "\
@@ -39,7 +40,7 @@ pub struct Args {
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let incident = find_incident(&client, args.incident).await?;
+    let incident = find_to_read(session, &client, args.incident).await?;
     let mut explanation = client.one(&endpoints::EXPLAIN_INCIDENT.call_at(&incident.head.id)).await?;
     let mut unlisted_user = String::new();
     if let Some(user) = args.user.or(args.user_argument) {

@@ -7,10 +7,11 @@ use pd_wire::rest::log_entry::LogEntry;
 use pd_wire::{endpoints, param};
 
 use super::follow::{self, SeenIds, Update, UpdateFilter, Updates};
+use super::selection::find_to_read;
 use super::view;
 use crate::error::Exit;
 use crate::output::{Cell, Column, column, shrinking, wide};
-use crate::session::{Session, find_incident};
+use crate::session::Session;
 use crate::team_scope::TeamArgs;
 
 const EXAMPLES: &str = "\
@@ -66,7 +67,7 @@ pub struct Args {
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let id = match args.incident {
-        Some(name) => Some(find_incident(&client, name).await?.into_inner().head.id),
+        Some(name) => Some(find_to_read(session, &client, name).await?.into_inner().head.id),
         None => None,
     };
     let limit = args.limit.unwrap_or(if id.is_some() {

@@ -37,7 +37,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let names = incident_names(args.of.incidents)?;
     let client = session.client().await?;
     let into = client.find_incident(&args.into).await?;
-    let found = selection::find_every(session, &client, names).await?;
+    let found = selection::find_every(session, &client, names, selection::Choice::Unique).await?;
     let source_incidents = found.iter().map(|source| ReferenceInput::incident(&source.head.id)).collect();
     let action = format!("merge {} into {}", view::numbers(&found), view::headline(&into));
     let call = endpoints::MERGE_INCIDENTS.send_to(&into.head.id, Merge { source_incidents });

@@ -6,7 +6,7 @@ use pd_wire::rest::incident::Incident;
 use pd_wire::rest::note::NoteCreate;
 use serde_json::json;
 
-use super::change_status::follow_duplicates;
+use super::selection::follow_duplicates;
 use super::{message_option, view};
 use crate::confirmation::Confirmation;
 use crate::dry_run::DryRun;

@@ -48,7 +48,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let names = incident_names(args.incidents)?;
     check_count(names.len(), args.print)?;
     let client = session.client().await?;
-    let found = selection::find_every(session, &client, names).await?;
+    let found = selection::find_every(session, &client, names, selection::Choice::Newest).await?;
     check_count(found.len(), args.print)?;
     for incident in &found {
         let url = page_url(incident)?;

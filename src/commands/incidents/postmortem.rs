@@ -2,9 +2,10 @@
 
 use pd_wire::{endpoints, param};
 
+use super::selection::find_to_read;
 use crate::error::Exit;
 use crate::output::escape_lines;
-use crate::session::{Session, find_incident};
+use crate::session::Session;
 use crate::time_args::ZoneArgs;
 
 const EXAMPLES: &str = "\
@@ -30,7 +31,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let now = session.now();
     let clock = args.clock.clock(now)?;
     let client = session.client().await?;
-    let incident = find_incident(&client, args.incident).await?;
+    let incident = find_to_read(session, &client, args.incident).await?;
     // The draft states its time zone, so UTC is a safe fallback if the local zone has no name.
     let zone = clock.zone_name().unwrap_or("UTC");
     let draft = client

@@ -3,15 +3,16 @@
 use std::time::Duration;
 
 use pd_base::kind::Kind;
-use pd_client::events::{ANY_SERVICE_FIELD, Destination};
+use pd_client::events::Destination;
 use pd_client::incidents::IncidentName;
-use pd_client::{Client, Timeouts};
+use pd_client::spool::PendingLookup;
+use pd_client::{Client, RoutingKeyFilter, Timeouts};
 use pd_wire::event::Enqueue;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::bulk::{self, Bulk};
 use super::change_status::{self, BulkResult, TargetStatus};
-use super::selection::{self, Lookup};
+use super::selection::{self, Choice};
 use super::trigger::{self, DeliveryArgs};
 use super::view;
 use crate::error::{CliError, Exit};
@@ -42,6 +43,9 @@ Examples:
 /// If the server is unreachable or no token is set, dedup keys are resolved by sending a resolve event. While the
 /// server is unreachable, the event is spooled locally and retried in the background for a day, and the command exits
 /// with code 8.
+///
+/// With --routing-key, only incidents that were triggered with that key are resolved, and an argument that is both a
+/// dedup key and an incident number means the dedup key.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub struct Args {
@@ -66,20 +70,14 @@ pub struct Args {
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let mut result = BulkResult::new(args.dry_run).with_note(args.message.clone());
     if args.bulk.uses_filters() {
+        if args.delivery.routing_key.is_some() {
+            let hint = "select the incidents with --service instead";
+            session.out.warn(&format!("--routing-key does not limit a bulk resolve; {hint}"));
+        }
         return bulk::run(session, TargetStatus::Resolved, args.bulk, result).await;
     }
     args.bulk.warn_about_ignored_filters(session);
     let names = incident_names(args.bulk.incidents)?;
-    if args.dry_run {
-        return change_status::change_by_name(
-            session,
-            names,
-            TargetStatus::Resolved,
-            BulkResult::new(true),
-            args.error_unchanged,
-        )
-        .await;
-    }
     session.out.check_columns(&view::INCIDENT_COLUMNS)?;
     let events = session.client_for_events()?;
     if args.event {
@@ -107,7 +105,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     }
     let (keys, others): (Vec<_>, Vec<_>) = names.into_iter().partition(|name| is_dedup_key(name));
     // A resolve event cannot carry a note, so events are not an option if a note was given.
-    let can_send = args.delivery.routing_key(&events).is_some() && args.message.is_none();
+    let can_send = args.delivery.routing_key(&events).is_some() && args.message.is_none() && !args.dry_run;
     if others.is_empty() && can_send && events.target().token.is_none() {
         return send_events(session, &events, &keys, Scope::RoutingKey, &args.delivery).await;
     }
@@ -115,7 +113,9 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
     let mut found = Vec::new();
     let mut unavailable_keys = Vec::new();
-    for (name, lookup) in find(session, &client, [others, keys].concat(), &args.delivery).await? {
+    let filter = args.delivery.routing_key.as_deref().map(|key| RoutingKeyFilter::new(&client, key));
+    let choice = filter.as_ref().map_or(Choice::Unique, Choice::SentWith);
+    for (name, lookup) in selection::find(session, &client, [others, keys].concat(), choice).await? {
         let is_key = is_dedup_key(&name);
         match lookup {
             Err(error) if error.is_unavailable() && is_key && can_send => unavailable_keys.push(name),
@@ -145,28 +145,6 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     }
 }
 
-/// Looks up the incidents. With `--routing-key`, only those that were triggered with that key count.
-async fn find(
-    session: &mut Session,
-    client: &Client,
-    names: Vec<String>,
-    delivery: &DeliveryArgs,
-) -> anyhow::Result<Vec<Lookup>> {
-    let Some(routing_key) = &delivery.routing_key else {
-        return selection::find(session, client, names).await;
-    };
-    let (ranges, names): (Vec<_>, Vec<_>) =
-        names.into_iter().partition(|name| is_dedup_key(name) && selection::is_numeric(name));
-    let mut lookups = selection::find(session, client, ranges).await?;
-    for name in names {
-        match client.find_incident_sent_to(&name, routing_key).await {
-            Err(error @ pd_client::Error::Ambiguous { .. }) => return Err(error.into()),
-            lookup => lookups.push((name, lookup)),
-        }
-    }
-    Ok(lookups)
-}
-
 fn is_dedup_key(name: &str) -> bool {
     matches!(IncidentName::guess(name), IncidentName::DedupKey(_))
 }
@@ -191,7 +169,6 @@ enum Scope<'a> {
 }
 
 fn resolve_event(
-    session: &Session,
     client: &Client,
     key: &str,
     scope: Scope<'_>,
@@ -202,23 +179,22 @@ fn resolve_event(
     let mut event = serde_json::to_value(&event)?;
     let service = if let Scope::Service(name) = scope { Some(name) } else { None };
     trigger::set_destination(&mut event, service, delivery, client)?;
-    if matches!(scope, Scope::AnyService) {
-        match queued_trigger_destinations(session, client, key).as_slice() {
-            [] => event[ANY_SERVICE_FIELD] = json!({}),
-            [only] if Destination::of(&event).as_ref() != Some(only) => {
-                event[ANY_SERVICE_FIELD] = json!(only)
-            }
-            // The trigger has the same routing key, or the dedup key is ambiguous.
-            _ => {}
-        }
-    }
     Ok(event)
 }
 
-/// A spool that cannot be read must not keep the resolve from being sent, so it counts as empty.
-fn queued_trigger_destinations(session: &Session, client: &Client, key: &str) -> Vec<Destination> {
-    let Ok(spool) = session.spool() else { return Vec::new() };
-    spool.trigger_destinations(key, &client.target().url_strings()).into_iter().flatten().collect()
+/// Decides what to look up once the server is back, given the triggers with this dedup key that are queued too.
+fn pending_lookup(session: &Session, client: &Client, key: &str, resolve: &Value) -> Option<PendingLookup> {
+    // A spool that cannot be read must not keep the resolve from being sent, so it counts as empty.
+    let urls = client.target().url_strings();
+    let queued = session.spool().ok().and_then(|spool| spool.trigger_destinations(key, &urls).ok());
+    match Vec::from_iter(queued.unwrap_or_default()).as_slice() {
+        [] => Some(PendingLookup { queued_trigger: None }),
+        [only] if Destination::of(resolve).as_ref() != Some(only) => {
+            Some(PendingLookup { queued_trigger: Some(only.clone()) })
+        }
+        // The trigger has the same routing key, or the dedup key is ambiguous.
+        _ => None,
+    }
 }
 
 async fn send_events(
@@ -230,8 +206,12 @@ async fn send_events(
 ) -> anyhow::Result<Exit> {
     let mut exit = Exit::Ok;
     for key in keys {
-        let event = resolve_event(session, client, key, scope, delivery)?;
-        let (outcome, response) = trigger::send_or_spool(session, client, event, delivery).await?;
+        let event = resolve_event(client, key, scope, delivery)?;
+        let lookup = match scope {
+            Scope::AnyService => pending_lookup(session, client, key, &event),
+            Scope::RoutingKey | Scope::Service(_) => None,
+        };
+        let (outcome, response) = trigger::send_or_spool(session, client, event, lookup, delivery).await?;
         if session.out.is_quiet() {
             session.out.text(&crate::output::escape(key))?;
         } else if session.out.is_text() {

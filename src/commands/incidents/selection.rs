@@ -2,19 +2,32 @@
 
 use std::ops::RangeInclusive;
 
+use futures_util::StreamExt as _;
 use pd_base::text::count_of;
-use pd_client::{Client, Error, Typed};
+use pd_client::{Client, Error, RoutingKeyFilter, Typed};
 use pd_wire::rest::incident::{Incident, IncidentStatus};
 
-use super::change_status::find_all;
-use crate::session::Session;
+use crate::output::escape;
+use crate::session::{Session, incident_names};
 
 /// Maximum number of incidents that one argument can expand to. This matches the maximum number of incidents that
 /// one request can change.
 const RANGE_MAX: u64 = 250;
+const CONCURRENT_LOOKUPS: usize = 8;
 
 /// A name, and the result of looking it up.
 pub(super) type Lookup = (String, Result<Typed<Incident>, Error>);
+
+/// How to choose among the open incidents that share a dedup key.
+#[derive(Clone, Copy)]
+pub(super) enum Choice<'a> {
+    /// Fail, because changing the wrong incident does harm.
+    Unique,
+    /// Take the newest, with a warning. This is for commands that only read.
+    Newest,
+    /// Like `Unique`, but ignore all incidents that were triggered with other routing keys.
+    SentWith(&'a RoutingKeyFilter<'a>),
+}
 
 /// Looks up each name. If a name is both an existing dedup key and a valid range, the dedup key wins.
 ///
@@ -25,14 +38,21 @@ pub(super) async fn find(
     session: &mut Session,
     client: &Client,
     names: Vec<String>,
+    choice: Choice<'_>,
 ) -> anyhow::Result<Vec<Lookup>> {
-    let found = find_all(client, &names).await;
+    let found = find_all(client, &names, choice).await;
     let mut lookups = Vec::new();
     for (name, result) in names.into_iter().zip(found) {
+        let result = match choice {
+            Choice::Newest => or_newest(session, client, result).await,
+            Choice::Unique | Choice::SentWith(_) => result,
+        };
         match (result, parse_ranges(&name)) {
-            (Err(error @ Error::Ambiguous { .. }), _) => return Err(error.into()),
+            (Err(error @ (Error::Ambiguous { .. } | Error::SharedDedupKey { .. })), _) => {
+                return Err(error.into());
+            }
             (Err(Error::NotFound { .. }), Some(ranges)) => {
-                match expand(session, client, &name, &ranges).await {
+                match expand(session, client, &name, &ranges, choice).await {
                     Ok(expanded) => lookups.extend(expanded),
                     Err(error) => lookups.push((name, Err(error))),
                 }
@@ -48,15 +68,76 @@ pub(super) async fn find_every(
     session: &mut Session,
     client: &Client,
     names: Vec<String>,
+    choice: Choice<'_>,
 ) -> anyhow::Result<Vec<Typed<Incident>>> {
     let mut incidents: Vec<Typed<Incident>> = Vec::new();
-    for (_, result) in find(session, client, names).await? {
+    for (_, result) in find(session, client, names, choice).await? {
         let incident = result?;
         if !incidents.iter().any(|known| known.head.id == incident.head.id) {
             incidents.push(incident);
         }
     }
     Ok(incidents)
+}
+
+/// Finds the incident for a command that only reads it. If the argument is `-`, the name is read from standard input.
+pub(super) async fn find_to_read(
+    session: &mut Session,
+    client: &Client,
+    argument: String,
+) -> anyhow::Result<Typed<Incident>> {
+    let name = incident_names(vec![argument])?.remove(0);
+    let result = client.find_incident(&name).await;
+    Ok(or_newest(session, client, result).await?)
+}
+
+async fn or_newest(
+    session: &mut Session,
+    client: &Client,
+    result: Result<Typed<Incident>, Error>,
+) -> Result<Typed<Incident>, Error> {
+    let Err(Error::SharedDedupKey { key, newest_id, candidates }) = result else { return result };
+    let newest = client.incident(&newest_id).await?;
+    session.out.warn(&format!(
+        "{} open incidents have the dedup key `{}`; using the newest, #{}",
+        candidates.len(),
+        escape(&key),
+        newest.incident_number
+    ));
+    Ok(newest)
+}
+
+/// Looks up incidents concurrently. The results are in the same order as `names`.
+async fn find_all(
+    client: &Client,
+    names: &[String],
+    choice: Choice<'_>,
+) -> Vec<Result<Typed<Incident>, Error>> {
+    let lookups = names.iter().map(|name| find_one(client, name, choice));
+    futures_util::stream::iter(lookups).buffered(CONCURRENT_LOOKUPS).collect().await
+}
+
+async fn find_one(client: &Client, name: &str, choice: Choice<'_>) -> Result<Typed<Incident>, Error> {
+    let incident = match choice {
+        Choice::SentWith(filter) => filter.find_incident(name).await?,
+        Choice::Unique | Choice::Newest => client.find_incident(name).await?,
+    };
+    follow_duplicates(client, incident).await
+}
+
+/// If the incident turned out to be a duplicate after a database outage, returns the one that was kept, so that the
+/// number from a page keeps working.
+pub(super) async fn follow_duplicates(
+    client: &Client,
+    mut incident: Typed<Incident>,
+) -> Result<Typed<Incident>, Error> {
+    const DUPLICATES_MAX: usize = 10;
+    for _ in 0..DUPLICATES_MAX {
+        let Some(reason) = incident.resolve_reason.as_ref().filter(|reason| reason.duplicate) else { break };
+        let Some(kept) = reason.incident.as_ref().map(|kept| kept.id.clone()) else { break };
+        incident = client.find_incident(&kept).await?;
+    }
+    Ok(incident)
 }
 
 /// Whether the word consists of incident numbers: `4`, `4-15` or `4,7`.
@@ -82,6 +163,7 @@ async fn expand(
     client: &Client,
     name: &str,
     ranges: &[RangeInclusive<u64>],
+    choice: Choice<'_>,
 ) -> Result<Vec<Lookup>, Error> {
     let not_found = |reason: String| Error::NotFound {
         message: format!("incident {name} not found: {reason}"),
@@ -98,7 +180,7 @@ async fn expand(
     }
     let numbers: Vec<u64> = ranges.iter().cloned().flatten().collect();
     let names: Vec<String> = numbers.iter().map(|number| format!("#{number}")).collect();
-    let found = find_all(client, &names).await;
+    let found = find_all(client, &names, choice).await;
 
     let mut lookups = Vec::new();
     for ((number, name), result) in numbers.into_iter().zip(names).zip(found) {
@@ -107,7 +189,8 @@ async fn expand(
             // If the range's first or last incident does not exist, the argument is probably not meant as a range.
             // It is more likely a typo or an unknown dedup key.
             Err(Error::NotFound { .. }) if is_endpoint => {
-                return Err(not_found(format!("there is no incident {name}")));
+                let filter = if matches!(choice, Choice::SentWith(_)) { " for this routing key" } else { "" };
+                return Err(not_found(format!("there is no incident {name}{filter}")));
             }
             Err(Error::NotFound { .. }) => {}
             result => lookups.push((name, result)),

@@ -59,8 +59,7 @@ struct IncidentDetails {
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client().await?;
-    let name = crate::session::incident_names(vec![args.incident])?.remove(0);
-    let incident = client.find_incident(&name).await?;
+    let incident = super::selection::find_to_read(session, &client, args.incident).await?;
     let id = &incident.head.id;
     let alerts = endpoints::LIST_ALERTS.call_at(id);
     let log = endpoints::LIST_INCIDENT_LOG_ENTRIES.call_at(id);

@@ -1,5 +1,6 @@
 //! `pd trigger`: triggers an incident by sending an event.
 
+use pd_client::spool::PendingLookup;
 use pd_client::{Client, events};
 use pd_wire::event::{Enqueue, EventResponse, Image, Link};
 use pd_wire::tolerant;
@@ -137,7 +138,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         let action = format!("trigger {}", escape(&EventHead::from_event(&event).payload.summary));
         return preview.report(session, "event", &event, &action);
     }
-    let (exit, response) = send_or_spool(session, &client, event, &args.delivery).await?;
+    let (exit, response) = send_or_spool(session, &client, event, None, &args.delivery).await?;
     let key = escape(&tolerant::read::<EventResponse>(&response)?.dedup_key.unwrap_or_default());
     let now = session.now();
     if session.out.is_quiet() {
@@ -181,11 +182,12 @@ async fn check_event(
 }
 
 /// Sends an event, after first sending any events that are spooled for the same server. If the new event cannot be
-/// sent, it is added to the end of the spool.
+/// sent, it is added to the end of the spool, along with `lookup`.
 pub(crate) async fn send_or_spool(
     session: &mut Session,
     client: &Client,
     event: Value,
+    lookup: Option<PendingLookup>,
     delivery: &DeliveryArgs,
 ) -> anyhow::Result<(Exit, Value)> {
     let flushed = session.flush(client).await;
@@ -216,7 +218,7 @@ pub(crate) async fn send_or_spool(
         "earlier events have not been accepted yet".to_owned()
     };
     let key = EventHead::from_event(&event).dedup_key;
-    session.spool_event(client, event, &id).await?;
+    session.spool_event(client, event, lookup, &id).await?;
     let later = if !delivery.no_background && spool::retry::start(session) {
         "pd will send it as soon as the server is reachable (check with `pd spool`)"
     } else {

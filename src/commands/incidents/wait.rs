@@ -11,9 +11,10 @@ use pd_wire::rest::log_entry::LogEntry;
 
 use super::follow::{SeenIds, Update, UpdateFilter, Updates};
 use super::log;
+use super::selection::find_to_read;
 use super::view::headline;
 use crate::error::{CliError, Exit};
-use crate::session::{Session, find_incident};
+use crate::session::Session;
 use crate::time_args::length;
 
 /// The timeout for each request. It is fixed, because this command's `--timeout` limits the whole wait.
@@ -112,7 +113,7 @@ impl AwaitedStatus {
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     args.limit.limit_requests(session);
     let client = session.client().await?;
-    let mut known = find_incident(&client, args.incident).await?;
+    let mut known = find_to_read(session, &client, args.incident).await?;
     follow(session, &client, &mut known, args.until, (&args.limit, EarlierEntries::Skipped)).await
 }
 

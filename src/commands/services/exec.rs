@@ -132,7 +132,7 @@ async fn send_ping(session: &mut Session, args: &Args, ping: Value) {
     let delivery =
         DeliveryArgs { routing_key: None, no_spool: args.no_spool, no_background: args.no_background };
     let sent = match session.client_for_events() {
-        Ok(client) => trigger::send_or_spool(session, &client, ping, &delivery).await.map(drop),
+        Ok(client) => trigger::send_or_spool(session, &client, ping, None, &delivery).await.map(drop),
         Err(error) => Err(error),
     };
     if let Err(error) = sent {

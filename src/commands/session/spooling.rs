@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use pd_base::text::count_of;
 use pd_client::Client;
-use pd_client::spool::{self, Entry, FlushResult, SkippedResolves, Spool};
+use pd_client::spool::{self, Entry, FlushResult, PendingLookup, SkippedResolves, Spool};
 use serde_json::Value;
 
 use super::Session;
@@ -23,7 +23,13 @@ impl Session {
     }
 
     /// Spools an event. `id` must be the ID that was used for the failed attempt to send the event.
-    pub(crate) async fn spool_event(&self, client: &Client, event: Value, id: &str) -> anyhow::Result<()> {
+    pub(crate) async fn spool_event(
+        &self,
+        client: &Client,
+        event: Value,
+        pending_lookup: Option<PendingLookup>,
+        id: &str,
+    ) -> anyhow::Result<()> {
         let entry = Entry {
             format: Entry::FORMAT,
             context: client.target().context.clone(),
@@ -33,6 +39,7 @@ impl Session {
             rejected: None,
             is_retried: false,
             overtaken_by: BTreeSet::new(),
+            pending_lookup,
         };
         self.spool()?.add(&entry, id, &*self.clock).await.context("cannot spool the event")?;
         Ok(())

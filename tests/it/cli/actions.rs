@@ -1,7 +1,9 @@
 //! Tests the commands that change incidents, against both the mock server and a real server.
 
+use serde_json::json;
+
 use super::machine::Machine;
-use super::mock_server::MockServer;
+use super::mock_server::{KEY, MockServer};
 use pd_kit::rig::Rig;
 
 #[tokio::test]
@@ -70,5 +72,19 @@ fn commands_cover_full_incident_lifecycle() {
                 )
             }
         }
+    }
+}
+
+#[tokio::test]
+async fn resolving_an_outage_duplicate_resolves_the_incident_that_was_kept() {
+    for line in ["resolve 10".to_owned(), format!("resolve 10 --routing-key {KEY}")] {
+        let fake = MockServer::start().await;
+        fake.change_incident(10, |incident| {
+            let kept = json!({"id": "Q0000000000011", "type": "incident_reference"});
+            incident["resolve_reason"] =
+                json!({"type": "merge_resolve_reason", "incident": kept, "duplicate": true});
+        });
+        let result = Machine::with(&fake).pd(&line).await;
+        assert!(result.stdout.starts_with("resolved #11 "), "{line}: {result:?}");
     }
 }

@@ -152,13 +152,20 @@ fn dedup_key_that_two_services_share_is_never_guessed() {
             &["#1 disk full (search)", "#2 disk full (billing)", "use the incident number"],
         );
     }
+    // Scripts that only read keep working.
+    for command in ["show", "log", "explain", "postmortem", "open --print"] {
+        let output = office.run(&format!("pd {command} disk 2>&1"));
+        assert_contains_all(&output, &["2 open incidents have the dedup key `disk`; using the newest, #2"]);
+    }
+    let preview = office.run(&format!("pd resolve disk --dry-run --routing-key {}", keys[0]));
+    assert_contains_all(&preview, &["would resolve #1"]);
     // A script that resolves after every successful run must not close the other service's incident.
     for _ in 0..2 {
         office.run(&format!("pd resolve disk --routing-key {}", keys[0]));
         assert_eq!([1, 2].map(|number| status(&office, number)), ["resolved", "triggered"]);
     }
-    for arguments in ["disk --routing-key typo".to_owned(), format!("2 --routing-key {}", keys[0])] {
-        let error = office.run_with_exit_code(5, &format!("pd resolve {arguments}"));
-        assert_contains_all(&error, &["not found for this routing key"]);
+    for (name, key) in [("disk", "typo"), ("2", &keys[0]), ("1-2", &keys[0])] {
+        let error = office.run_with_exit_code(5, &format!("pd resolve {name} --routing-key {key}"));
+        assert_contains_all(&error, &["not found", "for this routing key"]);
     }
 }
