@@ -327,6 +327,17 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn only_a_new_event_ends_a_senders_pause() {
+        let dir = tempfile::tempdir().unwrap();
+        let spool = Spool::at(dir.path().join("spool"));
+        let clock = SystemClock::new();
+        let known_ids = [spool.add(&entry(1), "old", &clock).await.unwrap()];
+        assert!(!spool.wait_for_new_event(&known_ids, Duration::from_millis(1), &clock).await);
+        spool.add(&entry(2), "new", &clock).await.unwrap();
+        assert!(spool.wait_for_new_event(&known_ids, Duration::from_secs(120), &clock).await);
+    }
+
+    #[tokio::test]
     async fn spool_preserves_event_order_and_content() {
         let dir = tempfile::tempdir().unwrap();
         let spool = Spool::at(dir.path().join("spool"));

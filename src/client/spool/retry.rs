@@ -1,5 +1,6 @@
 //! Coordinates the spool's background senders. Each holds a lock file, in which it reports its progress.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -17,6 +18,8 @@ const LOCK_PREFIX: &str = "retry";
 const FIRST_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// Maximum delay between retries. It is kept short so that an alert is sent soon after the server recovers.
 const PAUSE_MAX: Duration = Duration::from_secs(120);
+/// How often a waiting sender looks for new events.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Identifies a background sender, of which only one process runs at a time.
 ///
@@ -100,6 +103,26 @@ impl Spool {
             .filter_map(|file| Lock::read_held(&file.path()))
             .map(|text| serde_json::from_slice(&text).ok())
             .collect()
+    }
+
+    /// Waits until an event that is not among `known_ids` is queued. Returns `false` if there is none after `timeout`.
+    pub async fn wait_for_new_event(
+        &self,
+        known_ids: &[String],
+        timeout: Duration,
+        clock: &dyn Clock,
+    ) -> bool {
+        let known_ids = BTreeSet::from_iter(known_ids);
+        let mut remaining = timeout;
+        while !remaining.is_zero() {
+            let pause = remaining.min(POLL_INTERVAL);
+            clock.sleep(pause).await;
+            remaining -= pause;
+            if self.waiting().is_ok_and(|ids| ids.iter().any(|id| !known_ids.contains(id))) {
+                return true;
+            }
+        }
+        false
     }
 
     /// Returns the events that should be sent automatically: all unsent events that are readable and not stale.

@@ -209,7 +209,7 @@ async fn flush(session: &mut Session, stale: bool) -> anyhow::Result<Exit> {
     if flushed.other_servers > 0 {
         let events = count_of(flushed.other_servers, "event");
         session.out.note(&format!(
-            "skipped {events} for other servers; run `pd spool flush --context NAME` to send them"
+            "skipped {events} for other servers; select theirs with --context or --url, which `pd spool -o json` shows"
         ));
     }
     if flushed.busy {

@@ -156,6 +156,7 @@ async fn send(session: &mut Session, spool: &Spool, lock: &BackgroundLock) -> an
     let mut backoff = BACKOFF;
     loop {
         attempts += 1;
+        let known_ids = spool.waiting()?;
         // Treat every error as transient. For example, another process may be writing the contexts file.
         let (sent, error) = match flush(session, spool).await {
             Ok(flushed) => (flushed.sent, flushed.error.map(anyhow::Error::from)),
@@ -169,14 +170,20 @@ async fn send(session: &mut Session, spool: &Spool, lock: &BackgroundLock) -> an
             backoff.reset();
         }
         let client_error = error.as_ref().and_then(|error| error.downcast_ref::<pd_client::Error>());
-        let retry_after = client_error.map(pd_client::Error::requested_pause).unwrap_or_default();
+        let retry_after =
+            client_error.map(pd_client::Error::requested_pause).unwrap_or_default().min(RETRY_AFTER_MAX);
         // Add jitter, because many machines may be waiting for the same server to recover.
         let longest = backoff.next_limit();
-        let pause = (longest / 2 + ids.jitter(longest / 2)).max(retry_after.min(RETRY_AFTER_MAX));
+        let pause = (longest / 2 + ids.jitter(longest / 2)).max(retry_after);
         let error = error.map(|error| format!("{error:#}")).unwrap_or_default();
         let next_at = now.plus(pause);
         lock.write_progress(&Progress { pid: std::process::id(), attempts, next_at, error })?;
-        clock.sleep(pause).await;
+        clock.sleep(retry_after).await;
+        // The pause may have grown because of an event that can never be sent, such as one for a mistyped URL. A new
+        // event must not wait that long.
+        if spool.wait_for_new_event(&known_ids, pause - retry_after, &*clock).await {
+            backoff.reset();
+        }
     }
 }
 
