@@ -171,7 +171,7 @@ pub fn newest_first() -> Call<Paged<Incident>> {
 }
 
 /// Whether `name` could be an ID prefix: `Q` followed by at least three more characters.
-pub(crate) fn is_id_prefix(name: &str) -> bool {
+pub fn is_id_prefix(name: &str) -> bool {
     let plain = name.chars().all(|c| c.is_ascii_alphanumeric());
     plain && (4..14).contains(&name.len()) && name.starts_with(['Q', 'q'])
 }

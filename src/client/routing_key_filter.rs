@@ -57,7 +57,11 @@ impl<'a> RoutingKeyFilter<'a> {
         Err(incidents::not_found(format!("incident {name} not found for this routing key")))
     }
 
-    async fn includes(&self, incident: &Incident) -> Result<bool, Error> {
+    /// Whether the incident may have been triggered with the routing key.
+    ///
+    /// # Errors
+    /// Returns an error if the integrations or the incident's alerts cannot be listed.
+    pub async fn includes(&self, incident: &Incident) -> Result<bool, Error> {
         let fetch = || events::integrations_without_key(self.client, self.routing_key);
         let others = self.other_integrations.get_or_try_init(fetch).await?;
         let request = endpoints::LIST_ALERTS.call_at(&incident.head.id);

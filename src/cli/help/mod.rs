@@ -32,7 +32,7 @@ pub(crate) const ENVIRONMENT: &str = "\
 Environment:
   PD_CONTEXT, PD_URL, PD_OUTPUT, PD_COLOR, PD_TIMEOUT, PD_RETRY   same as the corresponding options
   PD_TOKEN                  API token; overrides the context
-  PD_ROUTING_KEY            routing key for events; overrides the context
+  PD_ROUTING_KEY            routing key for events; overrides the context, but does not limit `pd resolve`
   PD_FROM                   email address of the user to act as in requests to PagerDuty
   PD_SERVER                 server type, if it cannot be inferred from the URL: `pagerduty` or `pd`
   PD_CONFIG                 path to the contexts file [default: ~/.config/pd/config.toml]

@@ -4,21 +4,22 @@ use std::time::Duration;
 
 use pd_base::kind::Kind;
 use pd_client::events::Destination;
-use pd_client::incidents::IncidentName;
+use pd_client::incidents::{IncidentName, is_id_prefix};
 use pd_client::spool::PendingLookup;
 use pd_client::{Client, RoutingKeyFilter, Timeouts};
 use pd_wire::event::Enqueue;
+use pd_wire::rest::incident::IncidentStatus;
 use serde_json::Value;
 
 use super::bulk::{self, Bulk};
 use super::change_status::{self, BulkResult, TargetStatus};
-use super::selection::{self, Choice};
+use super::selection::{self, Choice, Lookup};
 use super::trigger::{self, DeliveryArgs};
 use super::view;
 use crate::error::{CliError, Exit};
 use crate::lookup;
-use crate::output::Format;
-use crate::session::{Session, incident_names};
+use crate::output::{Format, escape};
+use crate::session::{Session, env, incident_names};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -44,8 +45,8 @@ Examples:
 /// server is unreachable, the event is spooled locally and retried in the background for a day, and the command exits
 /// with code 8.
 ///
-/// With --routing-key, only incidents that were triggered with that key are resolved, and an argument that is both a
-/// dedup key and an incident number means the dedup key.
+/// With --routing-key, only incidents that were triggered with that key are resolved, and a number is first tried as a
+/// dedup key. PD_ROUTING_KEY does neither, so scripts should pass --routing-key or --event.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub struct Args {
@@ -103,10 +104,13 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         }
         return Ok(exit);
     }
-    let (keys, others): (Vec<_>, Vec<_>) = names.into_iter().partition(|name| is_dedup_key(name));
+    let numbers_may_be_keys = args.delivery.routing_key.is_some();
+    let may_be_key = |name: &str| is_dedup_key(name) || (numbers_may_be_keys && !name.starts_with('#'));
+    let (keys, others): (Vec<_>, Vec<_>) = names.into_iter().partition(|name| may_be_key(name));
     // A resolve event cannot carry a note, so events are not an option if a note was given.
     let can_send = args.delivery.routing_key(&events).is_some() && args.message.is_none() && !args.dry_run;
     if others.is_empty() && can_send && events.target().token.is_none() {
+        warn_of_unchecked_keys(session, &keys, "no token is set");
         return send_events(session, &events, &keys, Scope::RoutingKey, &args.delivery).await;
     }
 
@@ -116,11 +120,14 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let filter = args.delivery.routing_key.as_deref().map(|key| RoutingKeyFilter::new(&client, key));
     let choice = filter.as_ref().map_or(Choice::Unique, Choice::SentWith);
     for (name, lookup) in selection::find(session, &client, [others, keys].concat(), choice).await? {
-        let is_key = is_dedup_key(&name);
         match lookup {
-            Err(error) if error.is_unavailable() && is_key && can_send => unavailable_keys.push(name),
+            Err(error) if error.is_unavailable() && may_be_key(&name) && can_send => {
+                unavailable_keys.push(name)
+            }
             // The unknown dedup key is probably a word from a note that was not quoted.
-            Err(error @ pd_client::Error::NotFound { .. }) if is_key && args.message.is_some() => {
+            Err(error @ pd_client::Error::NotFound { .. })
+                if is_dedup_key(&name) && args.message.is_some() =>
+            {
                 let hint =
                     "nothing was resolved; if that is part of the note, quote it: -m 'rolled back 2.4.1'";
                 return Err(CliError::not_found(error.to_string(), hint).into());
@@ -128,12 +135,14 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             lookup => found.push((name, lookup)),
         }
     }
+    warn_of_other_alerts(session, &client, &found, &args.delivery).await;
     change_status::change_all(session, &client, TargetStatus::Resolved, found, &mut result).await;
     change_status::print(session, &client, &result, TargetStatus::Resolved).await?;
     result.warn_of_unused_note(session);
     if unavailable_keys.is_empty() {
         return Ok(result.exit(args.error_unchanged, false));
     }
+    warn_of_unchecked_keys(session, &unavailable_keys, "the server is unavailable");
     // Try only once, because the lookup has already waited for the server.
     let single_attempt = Timeouts { attempt: session.global.timeout, total: Duration::ZERO };
     let events = events.with_timeouts(single_attempt);
@@ -147,6 +156,52 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 
 fn is_dedup_key(name: &str) -> bool {
     matches!(IncidentName::guess(name), IncidentName::DedupKey(_))
+}
+
+/// Warns of arguments that are sent as dedup keys although they look like numbers, ranges or IDs. The server accepts
+/// such an event even if it resolves nothing.
+fn warn_of_unchecked_keys(session: &mut Session, keys: &[String], reason: &str) {
+    for key in keys {
+        // Words such as `queue` are valid ID prefixes too, but IDs are shown in uppercase.
+        let looks_like_id = is_id_prefix(key) && !key.contains(char::is_lowercase);
+        if !is_dedup_key(key) || selection::is_numeric(key) || looks_like_id {
+            session.out.warn(&format!(
+                "{reason}, so `{key}` is sent as a dedup key; this does not resolve incidents by number or ID"
+            ));
+        }
+    }
+}
+
+/// Warns if a dedup key resolves more than the caller's own alert.
+async fn warn_of_other_alerts(
+    session: &mut Session,
+    client: &Client,
+    found: &[Lookup],
+    delivery: &DeliveryArgs,
+) {
+    let key_from_environment = env("PD_ROUTING_KEY").filter(|_| delivery.routing_key.is_none());
+    let filter = key_from_environment.as_deref().map(|key| RoutingKeyFilter::new(client, key));
+    for (name, lookup) in found {
+        let Ok(incident) = lookup else { continue };
+        if !is_dedup_key(name) || incident.status == IncidentStatus::Resolved {
+            continue;
+        }
+        let number = incident.incident_number;
+        let alerts = incident.alert_counts.triggered;
+        if alerts > 1 {
+            session.out.warn(&format!(
+                "resolving #{number} closes all of its {alerts} open alerts; --event resolves only one"
+            ));
+        }
+        if let Some(filter) = &filter
+            && matches!(filter.includes(incident).await, Ok(false))
+        {
+            session.out.warn(&format!(
+                "#{number} on {} was not triggered with PD_ROUTING_KEY; --routing-key skips such incidents",
+                escape(incident.service.name())
+            ));
+        }
+    }
 }
 
 /// Resolves service names to IDs. Returns `None` if the server is unavailable, in which case the events are spooled
@@ -213,10 +268,10 @@ async fn send_events(
         };
         let (outcome, response) = trigger::send_or_spool(session, client, event, lookup, delivery).await?;
         if session.out.is_quiet() {
-            session.out.text(&crate::output::escape(key))?;
+            session.out.text(&escape(key))?;
         } else if session.out.is_text() {
             let label = if outcome == Exit::Ok { "resolve event sent" } else { "resolve event spooled" };
-            session.out.text(&format!("{label}: {}", crate::output::escape(key)))?;
+            session.out.text(&format!("{label}: {}", escape(key)))?;
         } else if session.out.is_unchanged() && session.out.format() == Format::Json {
             // Print one line per event, because there may be several.
             session.out.text(&trigger::json_line(&response))?;

@@ -168,4 +168,18 @@ fn dedup_key_that_two_services_share_is_never_guessed() {
         let error = office.run_with_exit_code(5, &format!("pd resolve {name} --routing-key {key}"));
         assert_contains_all(&error, &["not found", "for this routing key"]);
     }
+    let warning = "#2 on billing was not triggered with PD_ROUTING_KEY";
+    let previews =
+        keys.map(|key| office.run(&format!("PD_ROUTING_KEY={key} pd resolve disk --dry-run 2>&1")));
+    assert_eq!(previews.each_ref().map(|preview| preview.contains(warning)), [true, false], "{previews:?}");
+}
+
+#[test]
+fn resolving_by_dedup_key_warns_of_the_incidents_other_alerts() {
+    let office = office_with_incidents(1);
+    office.run("pd trigger 'disk full' -k disk");
+    office.rig.wait_until("the incident opens", LIMIT, || office.run("pd list").contains("disk full"));
+    office.run("pd merge 1 --into 2");
+    let output = office.run("pd resolve disk 2>&1");
+    assert_contains_all(&output, &["resolving #2 closes all of its 2 open alerts", "resolved #2"]);
 }

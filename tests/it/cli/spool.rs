@@ -200,6 +200,23 @@ async fn resolve_is_still_sent_after_a_trigger_for_another_service_has_overtaken
 }
 
 #[tokio::test]
+async fn numbers_ranges_and_ids_are_queued_only_as_dedup_keys_and_with_a_warning() {
+    let mut fake = MockServer::stopped();
+    let machine = Machine::with(&fake);
+    for line in ["resolve 4711".to_owned(), format!("resolve #4711 --routing-key {KEY}")] {
+        assert_eq!(machine.pd(&line).await.code, 6, "{line}");
+    }
+    for (name, is_warned) in [("4711", true), ("13-15", true), ("Q10L7", true), ("queue", false)] {
+        let result = machine.pd(&format!("resolve {name} --routing-key {KEY}")).await;
+        assert_eq!(result.code, 8, "{result:?}");
+        assert_eq!(result.stderr.contains("is sent as a dedup key"), is_warned, "{result:?}");
+    }
+    fake.listen();
+    assert_eq!(machine.pd("spool flush").await.code, 0);
+    assert_eq!(fake.event_lines(), ["resolve 4711", "resolve 13-15", "resolve Q10L7", "resolve queue"]);
+}
+
+#[tokio::test]
 async fn queued_resolve_follows_a_queued_trigger_only_if_that_is_unambiguous() {
     let cases: [(&[&str], &[&str]); 4] = [
         (&["trigger a -k disk --service P000001", "resolve disk"], &[KEY, SECOND_KEY]),
