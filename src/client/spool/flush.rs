@@ -97,6 +97,7 @@ impl Flush<'_> {
             entry.destination().is_some_and(|destination| self.unknown_destinations.contains(destination));
         if !entry.is_for(&self.urls) {
             self.result.other_servers += 1;
+            self.result.skipped_resolves.add_for_other_url(id, entry);
         } else if entry.is_stale(self.client.clock().now()) && !self.include_stale {
             self.result.stale += usize::from(entry.rejected.is_none());
             self.result.skipped_resolves.add(id, entry);

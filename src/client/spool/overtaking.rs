@@ -6,14 +6,24 @@ use super::{Entry, Error, Spool};
 use crate::Client;
 use crate::events::Destination;
 
-/// The resolves that a flush could not send, with the IDs of their files.
+/// The resolves that a flush did not send, with the IDs of their files.
 #[derive(Debug, Default)]
-pub struct SkippedResolves(Vec<(String, Entry)>);
+pub struct SkippedResolves {
+    for_this_server: Vec<(String, Entry)>,
+    /// Another URL may lead to the same installation, which only an equal routing key shows.
+    for_other_urls: Vec<(String, Entry)>,
+}
 
 impl SkippedResolves {
     pub(super) fn add(&mut self, id: &str, entry: &Entry) {
         if entry.event["event_action"] == "resolve" {
-            self.0.push((id.to_owned(), entry.clone()));
+            self.for_this_server.push((id.to_owned(), entry.clone()));
+        }
+    }
+
+    pub(super) fn add_for_other_url(&mut self, id: &str, entry: &Entry) {
+        if entry.event["event_action"] == "resolve" && entry.event["routing_key"].is_string() {
+            self.for_other_urls.push((id.to_owned(), entry.clone()));
         }
     }
 
@@ -34,7 +44,14 @@ impl SkippedResolves {
             return Ok(Vec::new());
         }
         let mut outdated = Vec::new();
-        for (id, mut resolve) in std::mem::take(&mut self.0) {
+        let is_same_alert = |(_, resolve): &mut (String, Entry)| {
+            resolve.event["dedup_key"] == key && resolve.event["routing_key"] == accepted["routing_key"]
+        };
+        for (id, resolve) in self.for_other_urls.extract_if(.., is_same_alert) {
+            set_aside(spool, &id, &resolve)?;
+            outdated.push(key.to_owned());
+        }
+        for (id, mut resolve) in std::mem::take(&mut self.for_this_server) {
             if resolve.event["dedup_key"] == key {
                 if resolve.pending_lookup.is_some()
                     || Destination::of(&resolve.event).as_ref() == Some(&destination)
@@ -47,7 +64,7 @@ impl SkippedResolves {
                     spool.update(&id, &resolve)?;
                 }
             }
-            self.0.push((id, resolve));
+            self.for_this_server.push((id, resolve));
         }
         Ok(outdated)
     }
