@@ -73,6 +73,15 @@ impl Client {
         }
     }
 
+    /// Lists the open incidents that have this dedup key, newest first.
+    ///
+    /// # Errors
+    /// Returns an error if the request fails.
+    pub async fn open_incidents_with_key(&self, key: &str) -> Result<Vec<Typed<Incident>>, Error> {
+        let (open, _) = split_by_status(with_key(self, key).await?);
+        Ok(open)
+    }
+
     /// Fetches the incident with this ID or number.
     ///
     /// # Errors

@@ -46,7 +46,7 @@ Examples:
 /// with code 8.
 ///
 /// With --routing-key, only incidents that were triggered with that key are resolved, and a number is first tried as a
-/// dedup key. PD_ROUTING_KEY does neither, so scripts should pass --routing-key or --event.
+/// dedup key. PD_ROUTING_KEY does neither. Scripts should pass --event, which resolves only their own alert.
 #[derive(Debug, clap::Args)]
 #[command(after_long_help = EXAMPLES)]
 pub struct Args {
@@ -172,7 +172,7 @@ fn warn_of_unchecked_keys(session: &mut Session, keys: &[String], reason: &str) 
     }
 }
 
-/// Warns if a dedup key resolves more than the caller's own alert.
+/// Warns if an argument resolves more than the caller's own alert.
 async fn warn_of_other_alerts(
     session: &mut Session,
     client: &Client,
@@ -183,12 +183,12 @@ async fn warn_of_other_alerts(
     let filter = key_from_environment.as_deref().map(|key| RoutingKeyFilter::new(client, key));
     for (name, lookup) in found {
         let Ok(incident) = lookup else { continue };
-        if !is_dedup_key(name) || incident.status == IncidentStatus::Resolved {
+        if name.starts_with('#') || incident.status == IncidentStatus::Resolved {
             continue;
         }
         let number = incident.incident_number;
         let alerts = incident.alert_counts.triggered;
-        if alerts > 1 {
+        if alerts > 1 && is_dedup_key(name) {
             session.out.warn(&format!(
                 "resolving #{number} closes all of its {alerts} open alerts; --event resolves only one"
             ));
@@ -243,6 +243,8 @@ fn pending_lookup(session: &Session, client: &Client, key: &str, resolve: &Value
     let urls = client.target().url_strings();
     let queued = session.spool().ok().and_then(|spool| spool.trigger_destinations(key, &urls).ok());
     match Vec::from_iter(queued.unwrap_or_default()).as_slice() {
+        // An alert that was sent with another routing key probably belongs to another team's script.
+        [] if env("PD_ROUTING_KEY").is_some() => None,
         [] => Some(PendingLookup { queued_trigger: None }),
         [only] if Destination::of(resolve).as_ref() != Some(only) => {
             Some(PendingLookup { queued_trigger: Some(only.clone()) })

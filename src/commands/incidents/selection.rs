@@ -4,6 +4,7 @@ use std::ops::RangeInclusive;
 
 use futures_util::StreamExt as _;
 use pd_base::text::count_of;
+use pd_client::incidents::IncidentName;
 use pd_client::{Client, Error, RoutingKeyFilter, Typed};
 use pd_wire::rest::incident::{Incident, IncidentStatus};
 
@@ -41,6 +42,9 @@ pub(super) async fn find(
     choice: Choice<'_>,
 ) -> anyhow::Result<Vec<Lookup>> {
     let found = find_all(client, &names, choice).await;
+    if let ([name], [Ok(incident)]) = (names.as_slice(), found.as_slice()) {
+        warn_if_number_may_be_key(session, client, name, incident, choice).await;
+    }
     let mut lookups = Vec::new();
     for (name, result) in names.into_iter().zip(found) {
         let result = match choice {
@@ -88,7 +92,38 @@ pub(super) async fn find_to_read(
 ) -> anyhow::Result<Typed<Incident>> {
     let name = incident_names(vec![argument])?.remove(0);
     let result = client.find_incident(&name).await;
-    Ok(or_newest(session, client, result).await?)
+    let incident = or_newest(session, client, result).await?;
+    warn_if_number_may_be_key(session, client, &name, &incident, Choice::Newest).await;
+    Ok(incident)
+}
+
+/// Whether the word is a number without `#`, and so may also be a dedup key, such as a job's number.
+pub(super) fn is_bare_number(word: &str) -> bool {
+    !word.starts_with('#') && matches!(IncidentName::guess(word), IncidentName::Number(_))
+}
+
+/// Warns if `name` was taken as an incident number, although the caller may have meant a dedup key.
+async fn warn_if_number_may_be_key(
+    session: &mut Session,
+    client: &Client,
+    name: &str,
+    incident: &Incident,
+    choice: Choice<'_>,
+) {
+    let number = incident.incident_number;
+    if !is_bare_number(name) || name.parse() != Ok(number) || incident.incident_key.as_deref() == Some(name) {
+        return;
+    }
+    if matches!(choice, Choice::SentWith(_)) {
+        session.out.warn(&format!(
+            "`{name}` is not a dedup key here, so it means #{number}; with --event, it never would"
+        ));
+    } else if let Ok(others) = client.open_incidents_with_key(name).await
+        && let Some(other) = others.iter().find(|other| other.incident_number != number)
+    {
+        let other = other.incident_number;
+        session.out.warn(&format!("`{name}` means #{number}, not #{other}, which has it as its dedup key"));
+    }
 }
 
 async fn or_newest(

@@ -6,6 +6,7 @@ use pd_wire::event::{Enqueue, EventResponse, Image, Link};
 use pd_wire::tolerant;
 use serde_json::Value;
 
+use super::selection::is_bare_number;
 use crate::client::spool::{self, EventHead};
 use crate::dry_run::DryRun;
 use crate::error::{CliError, Exit};
@@ -128,6 +129,14 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = session.client_for_events()?;
     let mut event = build_event(session, &args)?;
     set_destination(&mut event, args.service.as_deref(), &args.delivery, &client)?;
+    if let Some(key) = event["dedup_key"].as_str().filter(|key| is_bare_number(key))
+        && session.out.is_text()
+    {
+        session.out.note(&format!(
+            "other commands take `{key}` as an incident number; resolve it with `pd resolve --event {key}`, or use a \
+             key such as job-{key}"
+        ));
+    }
     if let Some(preview) = args.dry.without_check() {
         check_event(session, &client, &event, &args.delivery).await?;
         if let Some(service) = &args.service

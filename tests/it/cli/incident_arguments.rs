@@ -175,6 +175,26 @@ fn dedup_key_that_two_services_share_is_never_guessed() {
 }
 
 #[test]
+fn number_that_may_be_a_dedup_key_causes_a_warning() {
+    let office = office_with_incidents(0);
+    let key = office.run("pd integration add shop events --jq .integration_key");
+    let routing_key = format!("--routing-key {}", key.trim());
+    let output =
+        office.run(&format!("pd trigger job -k 2 {routing_key} 2>&1; pd trigger backup {routing_key}"));
+    assert_contains_all(&output, &["other commands take `2` as an incident number"]);
+    office.rig.wait_until("the incidents open", LIMIT, || office.run("pd list").contains("backup"));
+    for command in ["show 2", "ack 2", "wait 2 --for acknowledged"] {
+        assert_contains_all(&office.run(&format!("pd {command} 2>&1")), &["`2` means #2, not #1"]);
+    }
+    assert!(!office.run("pd show '#2' 2>&1; pd show 1 2>&1").contains("warning"));
+    let preview = |name: &str| office.run(&format!("pd resolve {name} --dry-run {routing_key} 2>&1"));
+    assert_eq!(preview("2"), "would resolve #1 job\n");
+    assert_contains_all(&preview("1"), &["`1` is not a dedup key here, so it means #1"]);
+    let preview = office.run("PD_ROUTING_KEY=other pd resolve 1 --dry-run 2>&1");
+    assert_contains_all(&preview, &["#1 on shop was not triggered with PD_ROUTING_KEY"]);
+}
+
+#[test]
 fn resolving_by_dedup_key_warns_of_the_incidents_other_alerts() {
     let office = office_with_incidents(1);
     office.run("pd trigger 'disk full' -k disk");

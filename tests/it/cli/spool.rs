@@ -300,6 +300,28 @@ async fn spooled_events_are_sent_only_to_their_original_server() {
 }
 
 #[tokio::test]
+async fn trigger_for_another_url_sets_aside_a_resolve_with_the_same_routing_key() {
+    let machine = Machine::with(&MockServer::stopped());
+    assert_eq!(machine.pd("resolve --event disk").await.code, 8);
+    let other = MockServer::start().await;
+    for (key, queued) in [(SECOND_KEY, 1), (KEY, 0)] {
+        let result =
+            machine.pd(&format!("trigger again -k disk --url {} --routing-key {key}", other.url())).await;
+        assert_eq!((result.code, files(&machine).len()), (0, queued), "{result:?}");
+    }
+}
+
+#[tokio::test]
+async fn queued_resolve_stays_with_the_routing_key_from_the_environment() {
+    let mut fake = MockServer::stopped();
+    let machine = Machine::with(&fake).env("PD_ROUTING_KEY", KEY);
+    assert_eq!(machine.pd("resolve queue").await.code, 8);
+    fake.listen();
+    assert_eq!(machine.pd("spool flush").await.code, 0);
+    assert_eq!(machine.pd("show 11 -o json").await.json()["status"], "acknowledged");
+}
+
+#[tokio::test]
 async fn only_one_process_flushes_the_spool_at_a_time() {
     let mut fake = MockServer::stopped();
     let machine = Machine::with(&fake);
