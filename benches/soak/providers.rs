@@ -28,6 +28,11 @@ impl Message {
     pub(crate) fn is_page(&self) -> bool {
         self.headline.contains('#')
     }
+
+    /// Whether this is a bundle that only counts some of its incidents, as in `+2 more`.
+    pub(crate) fn omits_incidents(&self) -> bool {
+        self.text.contains(" more")
+    }
 }
 
 pub(crate) struct Providers {

@@ -185,6 +185,11 @@ impl Run {
                     reached.push(person);
                 }
             }
+            if message.omits_incidents() {
+                for problem in self.problems.iter_mut().filter(|problem| problem.reached.is_empty()) {
+                    problem.possible_pages.push(format!("to {}: {}", message.address, message.text));
+                }
+            }
         }
         messages.len()
     }
