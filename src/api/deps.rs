@@ -165,6 +165,10 @@ impl Default for Settings {
 /// Reads the replica of the incidents stage together with its journal position.
 pub trait StateReader: Send + Sync + 'static {
     fn current(&self) -> StateAt;
+
+    /// Waits until the state includes every event that any server has accepted so far. Returns `false` if that takes
+    /// too long, as it can during a flood.
+    fn wait_for_events(&self) -> BoxFuture<'_, bool>;
 }
 
 /// A state of the incidents stage, together with its journal position.

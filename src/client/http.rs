@@ -86,6 +86,8 @@ pub struct Client {
 pub struct ResponseWarnings {
     /// Set if the server could not check its database for newer data.
     pub saw_stale: AtomicBool,
+    /// Set if a lookup by dedup key may have missed events that the server had accepted but not processed.
+    pub saw_unprocessed_events: AtomicBool,
     /// Set if an event was written to the server's outage buffer.
     pub saw_buffered: AtomicBool,
     /// Set if the server does not support dry runs.

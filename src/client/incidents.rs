@@ -1,5 +1,7 @@
 //! Finds incidents by number, ID or dedup key, and updates them.
 
+use std::sync::atomic::Ordering;
+
 use pd_base::time::Timestamp;
 use pd_wire::endpoint::Call;
 use pd_wire::rest::dry_run::DryRunOutcome;
@@ -10,7 +12,7 @@ use pd_wire::{endpoints, param};
 
 use super::error::Error;
 use super::http::Client;
-use super::typed::Typed;
+use super::typed::{Listed, Typed};
 
 /// Maximum number of incidents that one request may change.
 const BULK_MAX: usize = 250;
@@ -78,7 +80,7 @@ impl Client {
     /// # Errors
     /// Returns an error if the request fails.
     pub async fn open_incidents_with_key(&self, key: &str) -> Result<Vec<Typed<Incident>>, Error> {
-        let (open, _) = split_by_status(with_key(self, key).await?);
+        let (open, _) = split_by_status(list_with_key(self, key, false).await?.items);
         Ok(open)
     }
 
@@ -246,9 +248,27 @@ pub(crate) fn not_found(message: String) -> Error {
 }
 
 /// Returns the latest incidents with this dedup key, newest first.
+///
+/// The server first processes the events that it has accepted. Otherwise, a lookup right after a trigger could miss
+/// that incident, and find another service's instead.
 pub(crate) async fn with_key(client: &Client, key: &str) -> Result<Vec<Typed<Incident>>, Error> {
-    let request = newest_first().with(param::INCIDENT_KEY, key).with(param::HELD, "all");
-    Ok(client.list::<Incident>(&request, 100).await?.items)
+    let is_behind = &client.warnings.saw_unprocessed_events;
+    // During a flood, wait only once, however many keys the command looks up.
+    let found = list_with_key(client, key, !is_behind.load(Ordering::Relaxed)).await?;
+    is_behind.fetch_or(found.incomplete, Ordering::Relaxed);
+    Ok(found.items)
+}
+
+pub(crate) async fn list_with_key(
+    client: &Client,
+    key: &str,
+    waits_for_events: bool,
+) -> Result<Listed<Incident>, Error> {
+    let mut request = newest_first().with(param::INCIDENT_KEY, key).with(param::HELD, "all");
+    if waits_for_events {
+        request = request.with(param::WAIT_FOR_EVENTS, "true");
+    }
+    client.list(&request, 100).await
 }
 
 #[cfg(test)]

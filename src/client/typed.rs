@@ -94,6 +94,8 @@ pub struct Listed<T> {
     /// The items, in the order that the API returned them.
     pub items: Vec<Typed<T>>,
     pub more: bool,
+    /// Whether the server reported that items may be missing.
+    pub incomplete: bool,
 }
 
 impl Response {
@@ -192,8 +194,9 @@ impl Client {
             let Some(Value::Array(mut page)) = body.get_mut(key).map(Value::take) else {
                 return Err(response.invalid(format!("missing list `{key}`")));
             };
+            let Continuation { next_cursor, incomplete } = tolerant::read(&body).unwrap_or_default();
             if page.len() <= page_size {
-                cursor = tolerant::read::<Continuation>(&body).unwrap_or_default().next_cursor;
+                cursor = next_cursor;
             }
             page.truncate(page_size);
             // Stop at an empty page, because the offset would not advance and the same page would be requested
@@ -208,7 +211,7 @@ impl Client {
             let more = items.len() > limit || body["more"] == true;
             items.truncate(limit);
             if !more || is_empty || items.len() >= limit || offset >= offset_max {
-                return Ok(Listed { items: self.read_each(items)?, more });
+                return Ok(Listed { items: self.read_each(items)?, more, incomplete });
             }
         }
     }

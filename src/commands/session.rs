@@ -83,6 +83,8 @@ impl Session {
             );
         } else if self.saw_stale() {
             self.out.warn("the server could not sync with its database, and may not know the latest alerts and changes; see `pd status`");
+        } else if self.warnings.saw_unprocessed_events.load(Ordering::Relaxed) {
+            self.out.warn("the server has not processed all events yet, so a new incident may have been missed; see `pd status`");
         }
         if self.warnings.saw_unchecked_dry_run.load(Ordering::Relaxed) {
             self.out.warn("this server does not support dry runs, so it may still reject the change");

@@ -66,6 +66,11 @@ pub const INCIDENT_KEY: Param = param("incident_key", Text, "Only incidents with
 pub const DATE_RANGE: Param = param("date_range", OneOf(&["all"]), "Ignore `since` and `until`.");
 pub const HELD: Param =
     extension("held", OneOf(&["all", "only"]), "Include held incidents, or list only those.");
+pub const WAIT_FOR_EVENTS: Param = extension(
+    "wait_for_events",
+    Flag,
+    "First wait up to 4 seconds for the events accepted so far to be processed. If some are not, the response has `incomplete: true`.",
+);
 pub const INVOLVED: Param = extension(
     "involved",
     Flag,

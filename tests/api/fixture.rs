@@ -106,6 +106,10 @@ impl StateReader for StageStub {
     fn current(&self) -> StateAt {
         self.state_at.lock().unwrap().clone()
     }
+
+    fn wait_for_events(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async { true })
+    }
 }
 
 impl StageStub {

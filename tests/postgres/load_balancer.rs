@@ -51,6 +51,22 @@ fn changes_take_effect_on_both_servers_immediately() {
 }
 
 #[test]
+fn lookup_by_dedup_key_sees_an_event_that_the_other_server_has_just_accepted() {
+    let mut rig = Rig::prepare("");
+    rig.use_two_servers(&shared().new_url());
+    rig.up();
+    rig.ok(&["service", "create", "billing", "--policy", "default"]);
+    for round in 0..10 {
+        let key = format!("backup-{round}");
+        rig.ok(&["trigger", "another team's alert", "-k", &key, "--service", "billing"]);
+        rig.ok(&["show", &key]);
+        assert_eq!(rig.trigger(&key).status, 202);
+        let resolve = rig.pd(&["resolve", &key]);
+        assert!(String::from_utf8_lossy(&resolve.stderr).contains("is ambiguous"), "{resolve:?}");
+    }
+}
+
+#[test]
 fn drill_can_be_monitored_and_stopped_through_load_balancer() {
     let mut rig = Rig::prepare("");
     rig.use_two_servers(&shared().new_url());

@@ -7,7 +7,7 @@ use pd_domain::id::PriorityId;
 use pd_domain::incident::ClosedIncident;
 use pd_domain::query::incidents::involvement::OwnIncidents;
 use pd_store::archive::{Row, Sort, SortBy};
-use pd_wire::rest::envelope::{Page, Paged};
+use pd_wire::rest::envelope::{Continuation, Page, Paged};
 use pd_wire::rest::incident::Incident;
 
 use super::LoadedIncident;
@@ -23,9 +23,15 @@ const CONCURRENT_READS: usize = 8;
 const SEARCHED_MAX: usize = 10_000;
 const NEWEST_FIRST: Sort = Sort { by: SortBy::Number, descending: true, then: None };
 
-pub(super) async fn list(cx: RequestContext) -> ApiResult<Paged<Incident>> {
+pub(super) async fn list(mut cx: RequestContext) -> ApiResult<Paged<Incident>> {
+    let mut incomplete = false;
+    if cx.query.flag("wait_for_events")? {
+        incomplete = !cx.deps().state_reader.wait_for_events().await;
+        cx.state = cx.deps().state_reader.current().state;
+    }
     let (found, page) = page(&cx).await?;
-    Ok(Paged::new(found.iter().map(|found| cx.show(found)).collect::<Result<_, _>>()?, page))
+    let items = found.iter().map(|found| cx.show(found)).collect::<Result<_, _>>()?;
+    Ok(Paged { items, page, continuation: Continuation { next_cursor: None, incomplete } })
 }
 
 async fn page(cx: &RequestContext) -> Result<(Vec<LoadedIncident>, Page), Error> {

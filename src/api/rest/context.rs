@@ -50,8 +50,8 @@ pub struct Api {
 
 pub struct RequestContext {
     api: Arc<Api>,
-    /// The state that the request is served from. It changes only when the request submits a command, and is then
-    /// replaced with a state that includes the command's result.
+    /// The state that the request is served from. It changes only when the request submits a command or waits for
+    /// events, and is then replaced with a state that includes the result.
     pub state: Arc<State>,
     pub token: Arc<Token>,
     pub query: Query,

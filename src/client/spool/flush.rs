@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use pd_wire::rest::incident::Incident;
+
 use super::overtaking::{self, SkippedResolves};
 use super::{Entry, Error, Spool, lookup};
 use crate::{Client, events};
@@ -28,6 +30,8 @@ pub struct FlushResult {
     pub lookup_error: Option<crate::Error>,
     /// The dedup keys of the resolves that were set aside, because their alerts were triggered again.
     pub outdated: Vec<String>,
+    /// The incidents in which a lookup has resolved an alert that was not sent with the resolve's routing key.
+    pub resolved_by_lookup: Vec<Incident>,
     /// The resolves that are still unsent, and that a new event would overtake.
     pub skipped_resolves: SkippedResolves,
     /// Whether another process is sending events.
@@ -114,7 +118,8 @@ impl Flush<'_> {
 
     async fn send(&mut self, id: &str, entry: &Entry) -> Result<(), Error> {
         match deliver(self.client, id, entry).await {
-            Ok(Delivery::Accepted) => {
+            Ok(Delivery::Accepted { resolved_by_lookup }) => {
+                self.result.resolved_by_lookup.extend(resolved_by_lookup.map(|incident| *incident));
                 let outdated = self.result.skipped_resolves.set_aside_outdated(self.spool, &entry.event)?;
                 self.result.outdated.extend(outdated);
                 self.spool.remove(id)?;
@@ -167,7 +172,9 @@ impl Flush<'_> {
 }
 
 enum Delivery {
-    Accepted,
+    Accepted {
+        resolved_by_lookup: Option<Box<Incident>>,
+    },
     /// The event is a resolve, and was not sent because its alert was triggered again.
     Outdated,
     /// The server accepted a resolve for any service, but it has only reached one routing key so far.
@@ -181,10 +188,11 @@ async fn deliver(client: &Client, id: &str, entry: &Entry) -> Result<Delivery, c
     // The second part of the file's ID is the event ID.
     let event_id = id.split_once('-').map_or(id, |(_, id)| id);
     events::enqueue(client, event_id, &entry.event).await?;
-    if let Some(pending) = &entry.pending_lookup
-        && let Err(error) = lookup::resolve_on_any_service(client, event_id, entry, pending).await
-    {
-        return Ok(Delivery::LookupFailed(error));
-    }
-    Ok(Delivery::Accepted)
+    let Some(pending) = &entry.pending_lookup else {
+        return Ok(Delivery::Accepted { resolved_by_lookup: None });
+    };
+    Ok(match lookup::resolve_on_any_service(client, event_id, entry, pending).await {
+        Ok(incident) => Delivery::Accepted { resolved_by_lookup: incident.map(Box::new) },
+        Err(error) => Delivery::LookupFailed(error),
+    })
 }

@@ -4,7 +4,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use pd_base::time::Timestamp;
+use pd_wire::rest::alert::{AlertStatus, AlertUpdate};
+use pd_wire::rest::envelope::One;
 use pd_wire::rest::incident::{Incident, IncidentStatus, IncidentUpdate};
+use pd_wire::{endpoints, param};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -22,41 +25,48 @@ pub struct PendingLookup {
     pub queued_trigger: Option<Destination>,
 }
 
-/// Resolves the alert that had the dedup key when the resolve was queued, on whichever service. Does nothing if
-/// several services had the key, because an incident that stays open does less harm than closing the wrong one.
+/// Resolves the alert that had the dedup key when the resolve was queued, on whichever service, and returns its
+/// incident. Does nothing if several services had the key, because an incident that stays open does less harm than
+/// closing the wrong one.
 pub(super) async fn resolve_on_any_service(
     client: &Client,
     event_id: &str,
     entry: &Entry,
     PendingLookup { queued_trigger }: &PendingLookup,
-) -> Result<(), Error> {
-    let Some(key) = entry.event["dedup_key"].as_str() else { return Ok(()) };
-    let mut incidents = incidents::with_key(client, key).await?;
+) -> Result<Option<Incident>, Error> {
+    let Some(key) = entry.event["dedup_key"].as_str() else { return Ok(None) };
+    let found = incidents::list_with_key(client, key, true).await?;
+    if found.incomplete {
+        return Err(Error::Unreachable {
+            url: client.target().display_urls(),
+            reason: "timed out while earlier events were being processed".to_owned(),
+        });
+    }
+    let mut incidents = found.items;
     // A queued trigger opens its incident only now.
     incidents.retain(|incident| {
         !was_resolved_by(incident, entry.spooled_at)
-            && (queued_trigger.is_some() || was_opened_by(incident, entry.spooled_at))
+            && (queued_trigger.is_some() || was_created_by(&incident.created_at, entry.spooled_at))
     });
     let services: BTreeSet<_> = incidents.iter().map(|incident| &incident.service.id).collect();
     if services.len() > 1 {
-        return Ok(());
+        return Ok(None);
     }
-    // The server may not have processed the trigger yet, but it keeps the order of events.
     if let Some(destination) = queued_trigger {
         let mut event = json!({"event_action": "resolve", "dedup_key": key});
         destination.clone().set_on(&mut event);
-        return events::enqueue(client, &format!("{event_id}-2"), &event).await.map(drop);
+        events::enqueue(client, &format!("{event_id}-2"), &event).await?;
+        return Ok(None);
     }
     incidents.retain(|incident| incident.status != IncidentStatus::Resolved);
-    match incidents.as_slice() {
-        // Other alerts may have joined the incident since, and nobody has asked to resolve those.
-        [incident] if incident.alert_counts.triggered <= 1 => resolve(client, incident).await,
-        _ => Ok(()),
-    }
+    let [incident] = incidents.as_slice() else { return Ok(None) };
+    let has_resolved = resolve_alert(client, incident, key, entry.spooled_at).await?;
+    Ok(has_resolved.then(|| incident.clone().into_inner()))
 }
 
-fn was_opened_by(incident: &Incident, at: Timestamp) -> bool {
-    Timestamp::parse(&incident.created_at).is_some_and(|opened_at| opened_at <= at.plus(CLOCK_SKEW_MAX))
+/// Allows for no clock skew, because any allowance would also include alerts that were triggered after the resolve.
+fn was_created_by(created_at: &str, at: Timestamp) -> bool {
+    Timestamp::parse(created_at).is_some_and(|created_at| created_at <= at)
 }
 
 fn was_resolved_by(incident: &Incident, at: Timestamp) -> bool {
@@ -64,7 +74,28 @@ fn was_resolved_by(incident: &Incident, at: Timestamp) -> bool {
     resolved_at.is_some_and(|resolved_at| resolved_at < at.minus(CLOCK_SKEW_MAX))
 }
 
-async fn resolve(client: &Client, incident: &Incident) -> Result<(), Error> {
-    let fields = IncidentUpdate { status: Some(IncidentStatus::Resolved), ..IncidentUpdate::default() };
-    client.change_incidents(&[incidents::update_of(&incident.head.id, fields)]).await.map(drop)
+/// Resolves only the alert with this key, because others may have joined the incident since the resolve was queued.
+/// Returns `false` if that alert is not firing.
+async fn resolve_alert(
+    client: &Client,
+    incident: &Incident,
+    key: &str,
+    queued_at: Timestamp,
+) -> Result<bool, Error> {
+    let id = &incident.head.id;
+    // An incident that was created through the REST API has a key but no alerts.
+    if incident.alert_counts.all == 0 {
+        let fields = IncidentUpdate { status: Some(IncidentStatus::Resolved), ..IncidentUpdate::default() };
+        client.change_incidents(&[incidents::update_of(id, fields)]).await?;
+        return Ok(true);
+    }
+    let request = endpoints::LIST_ALERTS.call_at(id).with(param::ALERT_KEY, key);
+    let firing = client.all(&request.with(param::STATUSES, "triggered")).await?;
+    let Some(alert) = firing.iter().find(|alert| was_created_by(&alert.created_at, queued_at)) else {
+        return Ok(false);
+    };
+    let update = AlertUpdate { status: Some(AlertStatus::Resolved), ..AlertUpdate::default() };
+    let request = endpoints::UPDATE_ALERT.send_to((id.as_str(), alert.head.id.as_str()), One(update));
+    client.call(&request.with_key(client.fresh_key())).await?;
+    Ok(true)
 }

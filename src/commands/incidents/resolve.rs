@@ -41,9 +41,9 @@ Examples:
 
 /// Resolve incidents
 ///
-/// If the server is unreachable or no token is set, dedup keys are resolved by sending a resolve event. While the
-/// server is unreachable, the event is spooled locally and retried in the background for a day, and the command exits
-/// with code 8.
+/// If the server is unreachable or no token is set, dedup keys are resolved by sending a resolve event, which needs a
+/// routing key, or --event with --service. While the server is unreachable, the event is spooled locally and retried in
+/// the background for a day, and the command exits with code 8.
 ///
 /// With --routing-key, only incidents that were triggered with that key are resolved, and a number is first tried as a
 /// dedup key. PD_ROUTING_KEY does neither. Scripts should pass --event, which resolves only their own alert.
@@ -108,7 +108,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let may_be_key = |name: &str| is_dedup_key(name) || (numbers_may_be_keys && !name.starts_with('#'));
     let (keys, others): (Vec<_>, Vec<_>) = names.into_iter().partition(|name| may_be_key(name));
     // A resolve event cannot carry a note, so events are not an option if a note was given.
-    let can_send = args.delivery.routing_key(&events).is_some() && args.message.is_none() && !args.dry_run;
+    let may_use_events = args.message.is_none() && !args.dry_run;
+    let can_send = may_use_events && args.delivery.routing_key(&events).is_some();
     if others.is_empty() && can_send && events.target().token.is_none() {
         warn_of_unchecked_keys(session, &keys, "no token is set");
         return send_events(session, &events, &keys, Scope::RoutingKey, &args.delivery).await;
@@ -123,6 +124,13 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         match lookup {
             Err(error) if error.is_unavailable() && may_be_key(&name) && can_send => {
                 unavailable_keys.push(name)
+            }
+            Err(error) if error.is_unavailable() && may_be_key(&name) && may_use_events => {
+                session.out.warn(&format!(
+                    "`{}` cannot be queued without a routing key; use --event with --service instead",
+                    escape(&name)
+                ));
+                found.push((name, Err(error)));
             }
             // The unknown dedup key is probably a word from a note that was not quoted.
             Err(error @ pd_client::Error::NotFound { .. })

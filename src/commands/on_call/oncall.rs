@@ -123,7 +123,7 @@ pub async fn run(session: &mut Session, mut args: Args) -> anyhow::Result<Exit> 
         request = request.with(param::POLICY_IDS, id);
     }
     let mut listed = if scope.is_limited() && policies.is_empty() {
-        Listed { items: Vec::new(), more: false }
+        Listed { items: Vec::new(), more: false, incomplete: false }
     } else {
         client.list::<Oncall>(&request, args.limit as usize).await?
     };

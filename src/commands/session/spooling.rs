@@ -57,6 +57,11 @@ impl Session {
         match flushed {
             Ok(flushed) => {
                 self.report_flushed(&flushed);
+                // The first rejection is usually seen only by the background sender, which has no output.
+                if flushed.retried_later > 0 && flushed.rejected.is_empty() {
+                    let events = count_of(flushed.retried_later, "queued event");
+                    self.out.warn(&format!("the server has rejected {events}; run `pd spool` to see why"));
+                }
                 flushed
             }
             Err(error) => {
@@ -87,6 +92,11 @@ impl Session {
     pub(crate) fn report_flushed(&mut self, flushed: &FlushResult) {
         if flushed.sent > 0 {
             self.out.note(&format!("sent {} from the spool", count_of(flushed.sent, "event")));
+        }
+        for incident in &flushed.resolved_by_lookup {
+            let number = incident.incident_number;
+            let service = escape(incident.service.name());
+            self.out.note(&format!("a queued resolve closed its alert in #{number} on {service}"));
         }
         for (name, reason) in &flushed.rejected {
             let name = escape(name);

@@ -3,6 +3,7 @@
 pub(crate) mod email_relays;
 pub(crate) mod latest_state;
 pub(crate) mod message_previews;
+pub(crate) mod state_reader;
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -14,16 +15,13 @@ use pd_domain::access::actor::Actor;
 use pd_domain::command::{CommandResult, Operation};
 use pd_domain::event::EventAddress;
 use pd_domain::incident::StoredEvent;
-use pd_pipeline::buffer::Buffer;
+use pd_pipeline::drill;
 use pd_pipeline::drill::run::Drills;
-use pd_pipeline::incidents::Incidents;
 use pd_pipeline::ingest::{CommandIntake, IngestError, SubmitError};
 use pd_pipeline::intake_journal::RawEvents;
 use pd_pipeline::keyring::Keyring;
-use pd_pipeline::{drill, stage};
 use pd_store::journal;
 use pd_wire::rest::drill::{Drill, DrillKind, NewDrill};
-use tokio::sync::watch;
 
 use crate::startup::key_guard::{self, KeyGuard};
 
@@ -35,21 +33,6 @@ pub(super) struct RawEventSource(pub(super) RawEvents);
 impl api::EventSource for RawEventSource {
     fn event(&self, address: EventAddress) -> BoxFuture<'_, Result<Option<StoredEvent>, journal::Error>> {
         Box::pin(self.0.event(address))
-    }
-}
-
-pub(super) struct IncidentStateReader {
-    pub(super) replica: watch::Receiver<Arc<stage::Replica<Incidents>>>,
-    pub(super) buffer: Option<Buffer>,
-}
-
-impl api::StateReader for IncidentStateReader {
-    fn current(&self) -> api::StateAt {
-        if let Some(local) = self.buffer.as_ref().and_then(Buffer::local) {
-            return api::StateAt { next_slot: local.version, state: local.state };
-        }
-        let replica = self.replica.borrow();
-        api::StateAt { next_slot: replica.next.0, state: Arc::clone(&replica.state) }
     }
 }
 

@@ -12,6 +12,7 @@ use pd_pipeline::intake_journal::RawEvents;
 use super::Server;
 use crate::Error;
 use crate::adapters::email_relays::EmailRelays;
+use crate::adapters::state_reader::IncidentStateReader;
 use crate::adapters::{self, message_previews};
 use crate::config::Config;
 use crate::listen::email_listener::EmailListener;
@@ -47,9 +48,12 @@ impl Server {
         let deps = pd_api::deps::Deps {
             incidents: self.incidents.view(),
             notify: self.sources.notify.view(),
-            state_reader: Arc::new(adapters::IncidentStateReader {
-                replica: self.incidents.replica.clone(),
+            state_reader: Arc::new(IncidentStateReader {
+                incidents: self.incidents.clone(),
+                barrier: self.barrier.clone(),
+                intakes: Arc::clone(&self.stores.intakes),
                 buffer: self.sources.buffer.clone(),
+                clock: Arc::clone(&self.env.clock),
             }),
             archive: Arc::clone(&self.stores.archive),
             events: Arc::new(adapters::RawEventSource(raw_events)),

@@ -42,6 +42,7 @@ pub static LIST_INCIDENTS: Endpoint<(), (), Paged<Incident>> =
         USER_IDS,
         INVOLVED,
         INCIDENT_KEY,
+        WAIT_FOR_EVENTS,
         HELD,
         SINCE,
         UNTIL,

@@ -66,7 +66,7 @@ pub struct Continuation {
     /// Pass this value as `cursor` to get the next page. Omitted on the last page.
     pub next_cursor: Option<String>,
     /// True if the search reached its limit, so that this page or `total` may be missing items. Follow
-    /// `next_cursor` to get them. Omitted otherwise.
+    /// `next_cursor`, if there is one, to get them. Omitted otherwise.
     pub incomplete: bool,
 }
 

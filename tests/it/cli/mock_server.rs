@@ -33,6 +33,7 @@ struct MockState {
     /// The number of upcoming requests to fail, and the status to fail them with.
     failing: (usize, u16),
     not_ready: bool,
+    is_backlogged: bool,
 }
 
 type Shared = Arc<Mutex<MockState>>;
@@ -116,6 +117,11 @@ impl MockServer {
             incident["id"] = format!("Q{number:013}").into();
             state.incidents.push(incident);
         }
+    }
+
+    /// Makes `wait_for_events` time out.
+    pub(super) fn set_backlogged(&self) {
+        self.state.lock().unwrap().is_backlogged = true;
     }
 
     pub(super) fn set_not_ready(&self) {
@@ -249,7 +255,11 @@ async fn list(State(state): State<Shared>, RawQuery(query): RawQuery) -> Json<Va
     found.retain(|incident| statuses.is_empty() || statuses.contains(&incident["status"].as_str().unwrap()));
     found.retain(|incident| keys.is_empty() || keys.contains(&incident["incident_key"].as_str().unwrap()));
     found.reverse();
-    page(found, "incidents", &query)
+    let mut response = page(found, "incidents", &query);
+    if state.lock().unwrap().is_backlogged && query.contains("wait_for_events=true") {
+        response["incomplete"] = true.into();
+    }
+    response
 }
 
 fn matches(incident: &Value, id: &str) -> bool {

@@ -160,6 +160,45 @@ async fn rejected_and_unreadable_events_are_set_aside() {
 }
 
 #[tokio::test]
+async fn later_commands_warn_of_a_rejected_event() {
+    let mut fake = MockServer::stopped();
+    let machine = Machine::with(&fake);
+    assert_eq!(machine.pd("trigger typo -k a --routing-key 0").await.code, 8);
+    fake.listen();
+    assert_eq!(machine.pd("spool flush").await.code, 7);
+    assert_snapshot!(shown(&machine.pd("trigger next -k b").await, &fake), @r"
+    b
+    ! warning: the server has rejected 1 queued event; run `pd spool` to see why
+    ! event accepted; run `pd list` to see the incident
+    = 0
+    ");
+}
+
+#[tokio::test]
+async fn resolve_without_a_routing_key_explains_why_it_is_not_queued() {
+    let url = MockServer::stopped().url();
+    let machine = Machine::new().env("PD_URL", &url).env("PD_TOKEN", TOKEN);
+    let result = machine.pd("resolve disk").await;
+    assert!(result.code == 6 && result.stderr.contains("use --event with --service"), "{result:?}");
+    assert_eq!(machine.pd("resolve --event disk --service P000001").await.code, 8);
+}
+
+#[tokio::test]
+async fn lookups_during_a_backlog_warn_and_queued_resolves_wait() {
+    let mut fake = MockServer::stopped();
+    fake.change_incident(11, |incident| incident["alert_counts"]["all"] = 0.into());
+    fake.set_backlogged();
+    let machine = Machine::with(&fake);
+    assert_eq!(machine.pd("resolve queue").await.code, 8);
+    fake.listen();
+    assert_eq!(machine.pd("spool flush").await.code, 6);
+
+    let result = machine.pd("show queue --jq .status").await;
+    assert_eq!(result.stdout, "acknowledged\n");
+    assert!(result.stderr.contains("has not processed all events yet"), "{result:?}");
+}
+
+#[tokio::test]
 async fn resolve_that_waits_for_a_token_does_not_close_a_later_incident() {
     for is_trigger_queued in [false, true] {
         let mut fake = MockServer::stopped();
@@ -260,16 +299,12 @@ async fn queued_resolve_closes_only_the_one_incident_that_had_the_key() {
     let cases = [
         ("it is on another service", json!({}), json!({}), "resolved"),
         ("it opened later", json!({"created_at": "2099-01-01T00:00:00Z"}), json!({}), "acknowledged"),
-        (
-            "another alert has joined",
-            json!({"alert_counts": {"all": 2, "triggered": 2, "resolved": 0}}),
-            json!({}),
-            "acknowledged",
-        ),
         ("two had the key", json!({}), json!({"incident_key": "queue"}), "acknowledged"),
     ];
     for (case, own_fields, other_fields, expected) in cases {
         let mut fake = MockServer::stopped();
+        // This incident was created through the REST API. `incidents/queued_resolves` covers those with alerts.
+        fake.change_incident(11, |incident| incident["alert_counts"]["all"] = 0.into());
         for (number, fields) in [(11, own_fields), (12, other_fields)] {
             let fields = fields.as_object().unwrap().clone();
             fake.change_incident(number, |incident| incident.as_object_mut().unwrap().extend(fields));
@@ -281,7 +316,7 @@ async fn queued_resolve_closes_only_the_one_incident_that_had_the_key() {
         let machine = machine.env("PD_TOKEN", "wrong");
         assert_eq!(machine.pd("trigger unrelated -k other").await.code, 0);
         let machine = machine.env("PD_TOKEN", TOKEN);
-        assert_eq!(machine.pd("spool flush").await.stderr, "sent 1 event from the spool\n");
+        assert!(machine.pd("spool flush").await.stderr.starts_with("sent 1 event from the spool\n"));
         assert_eq!(machine.pd("show 11 -o json").await.json()["status"], expected, "{case}");
         assert_eq!(machine.pd("show 12 -o json").await.json()["status"], "triggered", "{case}");
     }

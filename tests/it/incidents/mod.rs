@@ -7,4 +7,5 @@ mod exact_text;
 mod major_incident;
 mod messages;
 mod paging;
+mod queued_resolves;
 mod severity;

@@ -1,0 +1,71 @@
+//! `pd resolve KEY` while the server is down. Its incident is looked up only once the server is back.
+
+use std::time::Duration;
+
+use pd_kit::rig::Rig;
+
+/// Starts a server on which the services `default` and `billing` both group their alerts.
+fn start() -> Rig {
+    let mut rig = Rig::prepare("");
+    rig.control_clock();
+    rig.up();
+    rig.keep_address();
+    rig.ok(&["service", "create", "billing", "--policy", "default"]);
+    for service in ["default", "billing"] {
+        rig.ok(&["service", "set", service, "--group-by", "class", "--group-within", "1h"]);
+    }
+    rig
+}
+
+/// Triggers an alert from another machine, so that the queue is not sent.
+fn trigger(rig: &Rig, service: &str, key: &str) {
+    let mut command = rig.command();
+    command.env("XDG_STATE_HOME", rig.home().join("elsewhere"));
+    let output = command.args(["trigger", key, "-k", key, "--class", "disk", "--service", service]).output();
+    assert!(output.unwrap().status.success());
+}
+
+fn queue_resolve(rig: &mut Rig, key: &str) {
+    rig.kill9();
+    let queued = rig.command().args(["resolve", key, "--no-background"]).output().unwrap();
+    assert_eq!(queued.status.code(), Some(8), "{queued:?}");
+    rig.up();
+}
+
+/// Sends the queue, and returns what the command reported.
+fn flush(rig: &Rig) -> String {
+    let output = rig.pd(&["spool", "flush"]);
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stderr).unwrap()
+}
+
+fn firing_alerts(rig: &Rig, key: &str) -> String {
+    let filter = r#"[.alerts[] | select(.status == "triggered") | .alert_key] | join(" ")"#;
+    rig.ok(&["show", key, "--jq", filter]).trim().to_owned()
+}
+
+#[test]
+fn queued_resolve_closes_only_its_own_alert_in_a_group() {
+    for service in ["default", "billing"] {
+        let mut rig = start();
+        trigger(&rig, service, "db-1");
+        trigger(&rig, service, "db-2");
+        assert_eq!(firing_alerts(&rig, "db-1"), "db-1 db-2");
+        queue_resolve(&mut rig, "db-1");
+
+        let report = flush(&rig);
+        assert_eq!(firing_alerts(&rig, "db-1"), "db-2", "{service}");
+        assert_eq!(report.contains("closed its alert in #1 on billing"), service == "billing", "{report}");
+    }
+}
+
+#[test]
+fn queued_resolve_leaves_an_alert_that_another_service_triggered_later() {
+    let mut rig = start();
+    queue_resolve(&mut rig, "backup");
+    rig.advance_clock(Duration::from_secs(2));
+    trigger(&rig, "billing", "backup");
+
+    assert_eq!(flush(&rig), "sent 1 event from the spool\n");
+    assert_eq!(firing_alerts(&rig, "backup"), "backup");
+}
