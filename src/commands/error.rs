@@ -282,7 +282,9 @@ fn contexts_error(error: &contexts::Error) -> (Exit, Option<String>) {
         Error::Exists(name) => {
             (Exit::Usage, Some(format!("use `pd context add {name} --force` to overwrite it")))
         }
-        Error::NoToken { .. } => (Exit::Auth, None),
+        Error::NoToken { .. } => {
+            (Exit::Auth, Some("nothing was sent; fix the context's token, or set PD_TOKEN".to_owned()))
+        }
     }
 }
 

@@ -24,7 +24,7 @@ use url::Url;
 use super::error::{Classifier, CliError, Exit, report_with};
 use super::global::Global;
 use super::object::describe_row;
-use super::output::{Column, Item, Output};
+use super::output::{Column, Item, Output, escape};
 
 /// How long to retry an unreachable server.
 const RETRY: Duration = Duration::from_secs(2);
@@ -268,15 +268,19 @@ impl Session {
 
     /// Like [`Self::target`], but prints no warnings.
     pub fn target_for(&self, prompting: Prompting) -> anyhow::Result<Target> {
+        self.resolve_target(Some(prompting))
+    }
+
+    /// Resolves the server. The context's token is read only if `prompting` is given.
+    fn resolve_target(&self, prompting: Option<Prompting>) -> anyhow::Result<Target> {
         let (_, urls) = self.explicit_target()?;
         let mut target = if urls.is_empty() {
             let contexts = Contexts::load(&self.contexts_file()?)?;
             let context = self.selected_context(&contexts)?;
             // Skip the context's token command if another token overrides it.
-            if self.token()?.is_some() {
-                Context { token: None, ..context.clone() }.resolve()?
-            } else {
-                context.resolve_for(prompting)?
+            match prompting {
+                Some(prompting) if self.token()?.is_none() => context.resolve_for(prompting)?,
+                _ => Context { token: None, ..context.clone() }.resolve()?,
             }
         } else {
             // Do not use a context's token here, because it must never be sent to a different server.
@@ -367,6 +371,19 @@ impl Session {
     /// Creates a client for sending events. The caller is responsible for flushing the spool.
     pub(super) fn client_for_events(&mut self) -> anyhow::Result<Client> {
         let target = self.target()?;
+        self.new_client(target, EVENT_RETRY)
+    }
+
+    /// Like [`Self::client_for_events`], for events that need no token. A locked password manager must not keep an
+    /// alert from being sent, so a token that cannot be read only causes a warning.
+    pub(super) fn client_for_routing_key(&mut self) -> anyhow::Result<Client> {
+        let target = match self.target() {
+            Err(error) if matches!(error.downcast_ref(), Some(contexts::Error::NoToken { .. })) => {
+                self.out.warn(&format!("{}; continuing without it", escape(&error.to_string())));
+                self.resolve_target(None)?
+            }
+            target => target?,
+        };
         self.new_client(target, EVENT_RETRY)
     }
 

@@ -80,7 +80,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     args.bulk.warn_about_ignored_filters(session);
     let names = incident_names(args.bulk.incidents)?;
     session.out.check_columns(&view::INCIDENT_COLUMNS)?;
-    let events = session.client_for_events()?;
+    let needs_token = !args.event || !args.bulk.service.is_empty();
+    let events = if needs_token { session.client_for_events()? } else { session.client_for_routing_key()? };
     if args.event {
         let mut exit = Exit::Ok;
         let mut services = args.bulk.service;

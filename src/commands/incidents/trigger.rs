@@ -126,7 +126,11 @@ pub(crate) fn require_token(client: &Client) -> Result<(), CliError> {
 }
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
-    let client = session.client_for_events()?;
+    let client = if args.service.is_some() {
+        session.client_for_events()?
+    } else {
+        session.client_for_routing_key()?
+    };
     let mut event = build_event(session, &args)?;
     set_destination(&mut event, args.service.as_deref(), &args.delivery, &client)?;
     if let Some(key) = event["dedup_key"].as_str().filter(|key| is_bare_number(key))

@@ -104,7 +104,11 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
 }
 
 async fn add(session: &mut Session, args: Add) -> anyhow::Result<Exit> {
-    let client = session.client_for_events()?;
+    let client = if args.service.is_some() {
+        session.client_for_events()?
+    } else {
+        session.client_for_routing_key()?
+    };
     let key = match &args.service {
         Some(service) => {
             Some(events::routing_key(&client, service).await?).filter(|key| !key.starts_with('('))

@@ -131,7 +131,7 @@ fn ping(key: &str, kind: &str, status: Option<u8>, at: Timestamp, detail: &str) 
 async fn send_ping(session: &mut Session, args: &Args, ping: Value) {
     let delivery =
         DeliveryArgs { routing_key: None, no_spool: args.no_spool, no_background: args.no_background };
-    let sent = match session.client_for_events() {
+    let sent = match session.client_for_routing_key() {
         Ok(client) => trigger::send_or_spool(session, &client, ping, None, &delivery).await.map(drop),
         Err(error) => Err(error),
     };

@@ -175,6 +175,27 @@ async fn later_commands_warn_of_a_rejected_event() {
 }
 
 #[tokio::test]
+async fn failing_token_command_does_not_stop_events_that_need_no_token() {
+    let mut fake = MockServer::stopped();
+    let machine = Machine::new();
+    let url = fake.url();
+    machine.write_config(&format!(
+        "current = 'test'\n[contexts.test]\nurl = '{url}'\ntoken_command = 'false'\nrouting_key = '{KEY}'\n"
+    ));
+    assert_eq!(machine.pd("trigger one -k a").await.code, 8);
+    fake.listen();
+    for line in ["trigger two -k b", "resolve --event a"] {
+        let result = machine.pd(line).await;
+        assert!(result.code == 0 && result.stderr.contains("`false` failed"), "{result:?}");
+    }
+    for line in ["trigger three --service P000001", "resolve b"] {
+        let result = machine.pd(line).await;
+        assert!(result.code == 4 && result.stderr.contains("nothing was sent"), "{result:?}");
+    }
+    assert_eq!(fake.event_lines(), ["trigger a", "trigger b", "resolve a"]);
+}
+
+#[tokio::test]
 async fn resolve_without_a_routing_key_explains_why_it_is_not_queued() {
     let url = MockServer::stopped().url();
     let machine = Machine::new().env("PD_URL", &url).env("PD_TOKEN", TOKEN);
