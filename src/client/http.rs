@@ -203,7 +203,7 @@ impl Client {
             let limit = if self.timeouts.total.is_zero() {
                 self.timeouts.attempt
             } else {
-                self.timeouts.attempt.min(remaining.max(FIRST_PAUSE_MAX))
+                self.timeouts.attempt.min(remaining.max(FIRST_PAUSE_MAX) + request.requested_wait())
             };
             let error = match self.send_to_any(request, limit).await {
                 Ok(response) => {

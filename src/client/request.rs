@@ -1,7 +1,10 @@
 //! Describes a request to be sent.
 
+use std::time::Duration;
+
 use http::Method;
 use pd_wire::endpoint::Call;
+use pd_wire::param;
 use serde_json::{Map, Value};
 
 /// An untyped request. Requests to `pd` are normally built from a [`Call`]. A request is built directly from a path
@@ -69,6 +72,12 @@ impl Request {
         self.key = Some(key);
         self.repeatable = true;
         self
+    }
+
+    /// Returns how long the request asks the server to wait, during which its silence is not a failure.
+    pub(super) fn requested_wait(&self) -> Duration {
+        let waits = self.pd_query.iter().any(|(name, _)| name == param::WAIT_FOR_EVENTS.name);
+        if waits { param::WAIT_FOR_EVENTS_MAX } else { Duration::ZERO }
     }
 }
 

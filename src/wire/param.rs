@@ -1,5 +1,7 @@
 //! The query parameters that endpoints declare.
 
+use std::time::Duration;
+
 use self::ValueType::{Flag, Integer, OneOf, Text, Time};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -66,6 +68,8 @@ pub const INCIDENT_KEY: Param = param("incident_key", Text, "Only incidents with
 pub const DATE_RANGE: Param = param("date_range", OneOf(&["all"]), "Ignore `since` and `until`.");
 pub const HELD: Param =
     extension("held", OneOf(&["all", "only"]), "Include held incidents, or list only those.");
+/// Long enough for a standby server to take over, and well within the CLI's timeout.
+pub const WAIT_FOR_EVENTS_MAX: Duration = Duration::from_secs(4);
 pub const WAIT_FOR_EVENTS: Param = extension(
     "wait_for_events",
     Flag,

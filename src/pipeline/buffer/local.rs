@@ -64,6 +64,28 @@ impl Buffer {
         self.ask(None, REFRESH_TIMEOUT).await;
     }
 
+    /// Whether the server works without the database, or has buffered events that the database has not seen yet.
+    pub fn is_in_use(&self) -> bool {
+        self.local().is_some() || self.with_logs(|logs| logs.iter().any(|log| log.waiting() > 0))
+    }
+
+    /// Has the paging server decide the buffered events of all servers, and fetches the result. Returns `false` if
+    /// no server is paging, as at the start and the end of an outage.
+    pub async fn decide_buffered_events(&self) -> bool {
+        let peers = &self.0.peers;
+        let is_decided = match (self.mode(), peers.leader()) {
+            (Mode::Paging, _) => true,
+            (Mode::Standby, Some(leader)) => {
+                peers.call(&leader.node, Request::Refresh, REFRESH_TIMEOUT).await.is_ok()
+            }
+            _ => false,
+        };
+        if is_decided {
+            self.refresh().await;
+        }
+        is_decided
+    }
+
     /// Decides a command without the database, preferably on the server that is paging. Returns `None` if the
     /// outcome is unknown, for example because the outage has ended.
     pub(crate) async fn execute(&self, command: &Command) -> Option<CommandResult> {

@@ -10,10 +10,10 @@ use pd_pipeline::buffer::Buffer;
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::stage::{Handle, ReadBarrier};
 use pd_store::journal::{self, JournalName, JournalStore};
+use pd_wire::param::WAIT_FOR_EVENTS_MAX;
 
-/// Long enough for a standby server to take over, and well within the CLI's timeout.
-const EVENTS_TIMEOUT: Duration = Duration::from_secs(4);
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
+const BUFFER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(crate) struct IncidentStateReader {
     pub(crate) incidents: Handle<Incidents>,
@@ -35,16 +35,23 @@ impl StateReader for IncidentStateReader {
 
     fn wait_for_events(&self) -> BoxFuture<'_, bool> {
         Box::pin(async move {
-            // During an outage, every request has already waited for the buffered events.
-            if self.buffer.as_ref().and_then(Buffer::local).is_some() {
-                return true;
-            }
-            matches!(within(&*self.clock, EVENTS_TIMEOUT, self.wait_for_intakes()).await, Some(Ok(())))
+            let result = within(&*self.clock, WAIT_FOR_EVENTS_MAX, self.wait_until_processed()).await;
+            matches!(result, Some(Ok(())))
         })
     }
 }
 
 impl IncidentStateReader {
+    async fn wait_until_processed(&self) -> Result<(), journal::Error> {
+        while let Some(buffer) = self.buffer.as_ref().filter(|buffer| buffer.is_in_use()) {
+            if buffer.decide_buffered_events().await {
+                return Ok(());
+            }
+            self.clock.sleep(BUFFER_CHECK_INTERVAL).await;
+        }
+        self.wait_for_intakes().await
+    }
+
     /// Waits for every server's intake, because a load balancer may have sent the caller's event to any of them.
     async fn wait_for_intakes(&self) -> Result<(), journal::Error> {
         // The state has the intake of a server that has just started only once the index is consumed.

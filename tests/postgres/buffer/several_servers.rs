@@ -147,6 +147,26 @@ fn add_peer(setup: &Setup, node: &str, link: &Front) -> Rig {
 }
 
 #[test]
+fn lookup_during_an_outage_sees_buffered_events_or_says_that_it_may_not() {
+    let database = Server::start();
+    let link = Front::start();
+    let setup = Setup::new(database.new_url(), BUFFER);
+    let peer = add_peer(&setup, "two", &link);
+    database.crash();
+
+    for (round, server) in [&setup.rig, &peer].repeat(6).into_iter().enumerate() {
+        let key = format!("db{round}");
+        server.wait_until("the event is accepted", TIMEOUT, || server.trigger(&key).status == 202);
+        server.wait_until("the response is complete", TIMEOUT, || {
+            let response = server.get(&format!("/incidents?incident_key={key}&wait_for_events=true"));
+            let is_complete = response.status == 200 && response.json()["incomplete"] != true;
+            assert!(!is_complete || response.json()["incidents"][0]["incident_key"] == key, "{response}");
+            is_complete
+        });
+    }
+}
+
+#[test]
 fn acknowledgment_survives_the_loss_of_its_server_and_the_database() {
     let database = Server::start();
     let link = Front::start();
