@@ -69,12 +69,24 @@ pub(crate) async fn integrations_without_key(
     client: &Client,
     routing_key: &str,
 ) -> Result<BTreeSet<String>, Error> {
+    let mut others = BTreeSet::new();
+    let mut uncertain = Vec::new();
     let services = list_services(client).await?;
-    let integrations = services.iter().flat_map(|service| &service.integrations).filter_map(Linked::object);
-    Ok(integrations
-        .filter(|integration| only_key(integration).is_some_and(|key| !key.eq_ignore_ascii_case(routing_key)))
-        .map(|integration| integration.head.id.clone())
-        .collect())
+    for integration in services.iter().flat_map(|service| &service.integrations).filter_map(Linked::object) {
+        match only_key(integration) {
+            Some(key) if key.eq_ignore_ascii_case(routing_key) => {}
+            Some(_) => _ = others.insert(integration.head.id.clone()),
+            None => uncertain.push(integration),
+        }
+    }
+    if !uncertain.is_empty() {
+        // Users who may not see keys can still search for a service by its key.
+        let owners =
+            client.all(&endpoints::LIST_SERVICES.call().with(param::NAME_OR_KEY, routing_key)).await?;
+        uncertain.retain(|integration| owners.iter().all(|owner| owner.head.id != integration.service.id));
+        others.extend(uncertain.iter().map(|integration| integration.head.id.clone()));
+    }
+    Ok(others)
 }
 
 /// Returns the routing key, unless it is hidden from the user, or a key from before a rotation still works too.

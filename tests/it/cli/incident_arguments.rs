@@ -168,6 +168,13 @@ fn dedup_key_that_two_services_share_is_never_guessed() {
         let error = office.run_with_exit_code(5, &format!("pd resolve {name} --routing-key {key}"));
         assert_contains_all(&error, &["not found", "for this routing key"]);
     }
+    // A responder cannot see the services' keys.
+    office.run("pd user create 'Ray <ray@example.org>' --role responder");
+    let token = office.run("pd token create script --user ray -q");
+    for (key, expected) in keys.iter().zip(["already resolved", "would resolve #2"]) {
+        let line = format!("PD_TOKEN={} pd resolve disk --dry-run --routing-key {key} 2>&1", token.trim());
+        assert_contains_all(&office.run(&line), &[expected]);
+    }
     let warning = "#2 on billing was not triggered with PD_ROUTING_KEY";
     let previews =
         keys.map(|key| office.run(&format!("PD_ROUTING_KEY={key} pd resolve disk --dry-run 2>&1")));
