@@ -39,6 +39,9 @@ pub enum Error {
         /// Whether the token is valid but lacks the required permission.
         is_denied: bool,
     },
+    /// An event needs a lookup, but the token cannot be read at the moment.
+    #[error("no token is available to look up the event's service")]
+    NoToken,
     /// The object or endpoint does not exist: 404.
     #[error("{message}")]
     NotFound {

@@ -183,6 +183,7 @@ pub async fn request(client: &Client, event: &Value) -> Result<Request, Error> {
     let mut event = event.clone();
     let mut service_without_key = None;
     if let Some(service) = event.as_object_mut().and_then(|event| event.remove(SERVICE_FIELD)) {
+        client.target().token.as_ref().ok_or(Error::NoToken)?;
         let (service, integration) = find_service(client, service.as_str().unwrap_or_default()).await?;
         let key = integration.integration_key;
         if is_masked(&key) {

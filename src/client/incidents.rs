@@ -84,6 +84,23 @@ impl Client {
         Ok(open)
     }
 
+    /// Whether the incident has teams, and the token's user is a member only of others.
+    ///
+    /// # Errors
+    /// Returns an error if the request fails.
+    pub async fn belongs_to_other_team(&self, incident: &Incident) -> Result<bool, Error> {
+        if incident.teams.is_empty() {
+            return Ok(false);
+        }
+        let user = match self.one(&endpoints::GET_CURRENT_USER.call()).await {
+            // An account token has no user.
+            Err(Error::Rejected { .. }) => return Ok(false),
+            user => user?,
+        };
+        let is_member = user.teams.iter().any(|own| incident.teams.iter().any(|team| team.id == own.id));
+        Ok(!user.teams.is_empty() && !is_member)
+    }
+
     /// Fetches the incident with this ID or number.
     ///
     /// # Errors

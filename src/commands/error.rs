@@ -225,6 +225,7 @@ fn client_error(error: &pd_client::Error) -> (Exit, Option<String>) {
             (Exit::Unreachable, Some("run `pd doctor` or check the server log".to_owned()))
         }
         Error::Auth { is_denied: true, .. } => (Exit::Auth, None),
+        Error::NoToken => (Exit::Auth, Some("fix the context's token, or set PD_TOKEN".to_owned())),
         Error::Auth { .. } => (Exit::Auth, Some(TOKEN_HINT.to_owned())),
         Error::NotFound { path, is_unknown_path, .. } => {
             (Exit::NotFound, lookup::list_hint(path, *is_unknown_path))

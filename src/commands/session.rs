@@ -42,6 +42,8 @@ pub struct Session {
     warnings: Arc<pd_client::ResponseWarnings>,
     /// Whether requests were made without a token.
     is_signed_out: bool,
+    /// Whether the context has a token, but the command has continued without it.
+    pub(super) has_unreadable_token: bool,
     classifier: Classifier,
 }
 
@@ -55,6 +57,7 @@ impl Session {
             ids: Arc::new(SystemIds),
             warnings: Arc::default(),
             is_signed_out: false,
+            has_unreadable_token: false,
             classifier: |_| None,
         }
     }
@@ -76,6 +79,10 @@ impl Session {
         self.warnings.saw_buffered.load(Ordering::Relaxed)
     }
 
+    pub(super) fn saw_unprocessed_events(&self) -> bool {
+        self.warnings.saw_unprocessed_events.load(Ordering::Relaxed)
+    }
+
     pub fn print_response_warnings(&mut self) {
         if self.saw_buffered() {
             self.out.warn(
@@ -83,7 +90,7 @@ impl Session {
             );
         } else if self.saw_stale() {
             self.out.warn("the server could not sync with its database, and may not know the latest alerts and changes; see `pd status`");
-        } else if self.warnings.saw_unprocessed_events.load(Ordering::Relaxed) {
+        } else if self.saw_unprocessed_events() {
             self.out.warn("the server has not processed all events yet, so a new incident may have been missed; see `pd status`");
         }
         if self.warnings.saw_unchecked_dry_run.load(Ordering::Relaxed) {
@@ -231,6 +238,11 @@ impl Session {
     /// Resolves the server from the options, the environment or the contexts, in that order. Warns if other users
     /// can read a token.
     pub fn target(&mut self) -> anyhow::Result<Target> {
+        self.warn_of_exposed_tokens()?;
+        self.target_for(Prompting::Allowed)
+    }
+
+    fn warn_of_exposed_tokens(&mut self) -> anyhow::Result<()> {
         if let Some(path) = self.global.token_file.clone().filter(|path| readable_by_others(path)) {
             self.warn_exposed(&path);
         }
@@ -242,7 +254,7 @@ impl Session {
                 self.warn_exposed(path);
             }
         }
-        self.target_for(Prompting::Allowed)
+        Ok(())
     }
 
     fn warn_exposed(&mut self, path: &Path) {
@@ -374,11 +386,22 @@ impl Session {
         self.new_client(target, EVENT_RETRY)
     }
 
-    /// Like [`Self::client_for_events`], for events that need no token. A locked password manager must not keep an
-    /// alert from being sent, so a token that cannot be read only causes a warning.
+    /// Like [`Self::client_for_events`], for events that need no token. A password manager that waits to be unlocked
+    /// must not delay them, so the context's token is read only if earlier, spooled events need it.
     pub(super) fn client_for_routing_key(&mut self) -> anyhow::Result<Client> {
+        if self.spool_needs_token() {
+            return self.client_with_optional_token();
+        }
+        self.warn_of_exposed_tokens()?;
+        self.new_client(self.resolve_target(None)?, EVENT_RETRY)
+    }
+
+    /// Like [`Self::client_for_events`], but a token that cannot be read only causes a warning, so that an alert can
+    /// still be sent or spooled.
+    pub(super) fn client_with_optional_token(&mut self) -> anyhow::Result<Client> {
         let target = match self.target() {
             Err(error) if matches!(error.downcast_ref(), Some(contexts::Error::NoToken { .. })) => {
+                self.has_unreadable_token = true;
                 self.out.warn(&format!("{}; continuing without it", escape(&error.to_string())));
                 self.resolve_target(None)?
             }

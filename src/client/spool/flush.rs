@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use pd_wire::rest::incident::Incident;
 
+use super::lookup::{self, Outcome};
 use super::overtaking::{self, SkippedResolves};
-use super::{Entry, Error, Spool, lookup};
+use super::{Entry, Error, Spool};
 use crate::{Client, events};
 
 #[derive(Debug, Default)]
@@ -118,8 +119,11 @@ impl Flush<'_> {
 
     async fn send(&mut self, id: &str, entry: &Entry) -> Result<(), Error> {
         match deliver(self.client, id, entry).await {
-            Ok(Delivery::Accepted { resolved_by_lookup }) => {
-                self.result.resolved_by_lookup.extend(resolved_by_lookup.map(|incident| *incident));
+            Ok(Delivery::Accepted(Outcome::LeftOpen { reason })) => self.reject(id, entry, reason, false)?,
+            Ok(Delivery::Accepted(outcome)) => {
+                if let Outcome::Resolved(incident) = outcome {
+                    self.result.resolved_by_lookup.push(*incident);
+                }
                 let outdated = self.result.skipped_resolves.set_aside_outdated(self.spool, &entry.event)?;
                 self.result.outdated.extend(outdated);
                 self.spool.remove(id)?;
@@ -129,21 +133,34 @@ impl Flush<'_> {
                 overtaking::set_aside(self.spool, id, entry)?;
                 self.result.outdated.extend(entry.event["dedup_key"].as_str().map(str::to_owned));
             }
+            // Otherwise, a later command would resolve the alert with another user's token.
+            Ok(Delivery::LookupFailed(error)) | Err(error)
+                if error.is_denied() && entry.event["event_action"] == "resolve" =>
+            {
+                self.reject(id, entry, error.to_string(), false)?;
+            }
+            Ok(Delivery::LookupFailed(error @ crate::Error::NotFound { .. })) => {
+                self.reject(id, entry, error.to_string(), true)?;
+            }
             Ok(Delivery::LookupFailed(error)) => self.skip(id, entry, error),
             // The event did not cause these errors, so keep it queued. The failure may be temporary, or the response
             // may have come from the wrong server.
             Err(error @ (crate::Error::InvalidResponse { .. } | crate::Error::Setup(_))) => self.stop(error),
             Err(error) if error.is_unavailable() => self.stop(error),
             // Leave the event queued, so that a later command with a valid token can send it.
-            Err(error @ crate::Error::Auth { .. }) if entry.needs_token() => self.skip(id, entry, error),
-            Err(error) => self.reject(id, entry, &error)?,
+            Err(error @ (crate::Error::Auth { .. } | crate::Error::NoToken)) if entry.needs_token() => {
+                self.skip(id, entry, error);
+            }
+            Err(error) => {
+                let is_retried =
+                    error.is_unknown_routing_key() || matches!(error, crate::Error::NotFound { .. });
+                self.reject(id, entry, error.to_string(), is_retried)?;
+            }
         }
         Ok(())
     }
 
-    fn reject(&mut self, id: &str, entry: &Entry, error: &crate::Error) -> Result<(), Error> {
-        let is_retried = error.is_unknown_routing_key() || matches!(error, crate::Error::NotFound { .. });
-        let reason = error.to_string();
+    fn reject(&mut self, id: &str, entry: &Entry, reason: String, is_retried: bool) -> Result<(), Error> {
         let rejected = Entry { is_retried, rejected: Some(reason.clone()), ..entry.clone() };
         if is_retried {
             self.result.retried_later += 1;
@@ -172,9 +189,7 @@ impl Flush<'_> {
 }
 
 enum Delivery {
-    Accepted {
-        resolved_by_lookup: Option<Box<Incident>>,
-    },
+    Accepted(Outcome),
     /// The event is a resolve, and was not sent because its alert was triggered again.
     Outdated,
     /// The server accepted a resolve for any service, but it has only reached one routing key so far.
@@ -189,10 +204,10 @@ async fn deliver(client: &Client, id: &str, entry: &Entry) -> Result<Delivery, c
     let event_id = id.split_once('-').map_or(id, |(_, id)| id);
     events::enqueue(client, event_id, &entry.event).await?;
     let Some(pending) = &entry.pending_lookup else {
-        return Ok(Delivery::Accepted { resolved_by_lookup: None });
+        return Ok(Delivery::Accepted(Outcome::Done));
     };
     Ok(match lookup::resolve_on_any_service(client, event_id, entry, pending).await {
-        Ok(incident) => Delivery::Accepted { resolved_by_lookup: incident.map(Box::new) },
+        Ok(outcome) => Delivery::Accepted(outcome),
         Err(error) => Delivery::LookupFailed(error),
     })
 }

@@ -13,7 +13,7 @@ use serde_json::json;
 
 use super::Entry;
 use crate::events::{self, Destination};
-use crate::{Client, Error, incidents};
+use crate::{Client, Error, Typed, incidents};
 
 /// How far this machine's clock may be from the server's.
 const CLOCK_SKEW_MAX: Duration = Duration::from_secs(60);
@@ -25,16 +25,26 @@ pub struct PendingLookup {
     pub queued_trigger: Option<Destination>,
 }
 
-/// Resolves the alert that had the dedup key when the resolve was queued, on whichever service, and returns its
-/// incident. Does nothing if several services had the key, because an incident that stays open does less harm than
-/// closing the wrong one.
+/// What the lookup has added to sending the event.
+pub(super) enum Outcome {
+    /// There is nothing to report.
+    Done,
+    /// It has resolved an alert of this incident.
+    Resolved(Box<Incident>),
+    /// An open incident has the dedup key, but may not be the one that was meant.
+    LeftOpen { reason: String },
+}
+
+/// Resolves the alert that had the dedup key when the resolve was queued, on whichever service. Nobody is watching, so
+/// it does nothing when in doubt: an incident that stays open does less harm than closing the wrong one.
 pub(super) async fn resolve_on_any_service(
     client: &Client,
     event_id: &str,
     entry: &Entry,
     PendingLookup { queued_trigger }: &PendingLookup,
-) -> Result<Option<Incident>, Error> {
-    let Some(key) = entry.event["dedup_key"].as_str() else { return Ok(None) };
+) -> Result<Outcome, Error> {
+    let Some(key) = entry.event["dedup_key"].as_str() else { return Ok(Outcome::Done) };
+    client.target().token.as_ref().ok_or(Error::NoToken)?;
     let found = incidents::list_with_key(client, key, true).await?;
     if found.incomplete {
         return Err(Error::Unreachable {
@@ -49,19 +59,34 @@ pub(super) async fn resolve_on_any_service(
             && (queued_trigger.is_some() || was_created_by(&incident.created_at, entry.spooled_at))
     });
     let services: BTreeSet<_> = incidents.iter().map(|incident| &incident.service.id).collect();
-    if services.len() > 1 {
-        return Ok(None);
+    let is_ambiguous = services.len() > 1;
+    incidents.retain(|incident| incident.status != IncidentStatus::Resolved);
+    if is_ambiguous && !incidents.is_empty() {
+        return Ok(left_open(&incidents, "several services had this dedup key"));
     }
     if let Some(destination) = queued_trigger {
         let mut event = json!({"event_action": "resolve", "dedup_key": key});
         destination.clone().set_on(&mut event);
         events::enqueue(client, &format!("{event_id}-2"), &event).await?;
-        return Ok(None);
+        return Ok(Outcome::Done);
     }
-    incidents.retain(|incident| incident.status != IncidentStatus::Resolved);
-    let [incident] = incidents.as_slice() else { return Ok(None) };
+    let incident = match incidents.as_slice() {
+        [] => return Ok(Outcome::Done),
+        [only] => only,
+        _ => return Ok(left_open(&incidents, "several incidents have this dedup key")),
+    };
+    if client.belongs_to_other_team(incident).await? {
+        return Ok(left_open(&incidents, "the incident belongs to another team"));
+    }
     let has_resolved = resolve_alert(client, incident, key, entry.spooled_at).await?;
-    Ok(has_resolved.then(|| incident.clone().into_inner()))
+    Ok(if has_resolved { Outcome::Resolved(Box::new(incident.clone().into_inner())) } else { Outcome::Done })
+}
+
+fn left_open(incidents: &[Typed<Incident>], cause: &str) -> Outcome {
+    let describe =
+        |incident: &Typed<Incident>| format!("#{} on {}", incident.incident_number, incident.service.name());
+    let still_open: Vec<_> = incidents.iter().map(describe).collect();
+    Outcome::LeftOpen { reason: format!("{cause}; still open: {}", still_open.join(", ")) }
 }
 
 /// Allows for no clock skew, because any allowance would also include alerts that were triggered after the resolve.

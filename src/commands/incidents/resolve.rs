@@ -122,10 +122,14 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let filter = args.delivery.routing_key.as_deref().map(|key| RoutingKeyFilter::new(&client, key));
     let choice = filter.as_ref().map_or(Choice::Unique, Choice::SentWith);
     for (name, lookup) in selection::find(session, &client, [others, keys].concat(), choice).await? {
+        let is_unreliable = match &lookup {
+            Err(error) if error.is_unavailable() => true,
+            Ok(incident) if incident.head.id.starts_with(&name) => false,
+            // The caller's own trigger may be among these events, and the incident that was found another team's.
+            _ => session.saw_unprocessed_events(),
+        };
         match lookup {
-            Err(error) if error.is_unavailable() && may_be_key(&name) && can_send => {
-                unavailable_keys.push(name)
-            }
+            _ if is_unreliable && may_be_key(&name) && can_send => unavailable_keys.push(name),
             Err(error) if error.is_unavailable() && may_be_key(&name) && may_use_events => {
                 session.out.warn(&format!(
                     "`{}` cannot be queued without a routing key; use --event with --service instead",
@@ -200,6 +204,12 @@ async fn warn_of_other_alerts(
         if alerts > 1 && is_dedup_key(name) {
             session.out.warn(&format!(
                 "resolving #{number} closes all of its {alerts} open alerts; --event resolves only one"
+            ));
+        }
+        if is_dedup_key(name) && matches!(client.belongs_to_other_team(incident).await, Ok(true)) {
+            session.out.warn(&format!(
+                "#{number} on {} belongs to another team; in scripts, use --event, which resolves only your own alert",
+                escape(incident.service.name())
             ));
         }
         if let Some(filter) = &filter

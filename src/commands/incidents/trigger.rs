@@ -127,12 +127,16 @@ pub(crate) fn require_token(client: &Client) -> Result<(), CliError> {
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let client = if args.service.is_some() {
-        session.client_for_events()?
+        session.client_with_optional_token()?
     } else {
         session.client_for_routing_key()?
     };
     let mut event = build_event(session, &args)?;
-    set_destination(&mut event, args.service.as_deref(), &args.delivery, &client)?;
+    match args.service.as_deref() {
+        // The event waits in the spool until the token can be read.
+        Some(service) if session.has_unreadable_token => event[events::SERVICE_FIELD] = service.into(),
+        service => set_destination(&mut event, service, &args.delivery, &client)?,
+    }
     if let Some(key) = event["dedup_key"].as_str().filter(|key| is_bare_number(key))
         && session.out.is_text()
     {
@@ -195,7 +199,7 @@ async fn check_event(
 }
 
 /// Sends an event, after first sending any events that are spooled for the same server. If the new event cannot be
-/// sent, it is added to the end of the spool, along with `lookup`.
+/// sent, it is added to the end of the spool. So is an event with a `lookup`, which the spool carries out later.
 pub(crate) async fn send_or_spool(
     session: &mut Session,
     client: &Client,
@@ -212,9 +216,12 @@ pub(crate) async fn send_or_spool(
         match events::enqueue(client, &id, &event).await {
             Ok(response) => {
                 session.record_sent(&event, flushed.skipped_resolves);
+                if lookup.is_some() {
+                    spool_lookup(session, client, event, lookup, &id, delivery).await?;
+                }
                 return Ok((Exit::Ok, response));
             }
-            Err(error) if error.is_unavailable() && !delivery.no_spool => escape(&error.to_string()),
+            Err(error) if may_succeed_later(&error) && !delivery.no_spool => escape(&error.to_string()),
             Err(error) => {
                 if matches!(error, pd_client::Error::Auth { .. })
                     && event.get(events::SERVICE_FIELD).is_some()
@@ -231,16 +238,46 @@ pub(crate) async fn send_or_spool(
         "earlier events have not been accepted yet".to_owned()
     };
     let key = EventHead::from_event(&event).dedup_key;
+    let awaits_token = session.has_unreadable_token && event.get(events::SERVICE_FIELD).is_some();
     session.spool_event(client, event, lookup, &id).await?;
-    let later = if !delivery.no_background && spool::retry::start(session) {
-        "pd will send it as soon as the server is reachable (check with `pd spool`)"
-    } else {
+    let later = if delivery.no_background || !spool::retry::start(session) {
         "pd will send it when you run `pd spool flush` or any other command that reaches the server"
+    } else if awaits_token {
+        "pd will send it as soon as the token can be read (check with `pd spool`)"
+    } else {
+        "pd will send it as soon as the server is reachable (check with `pd spool`)"
     };
     session.out.warn(&format!("{reason}\nthe event is spooled, not yet accepted; {later}"));
     let response =
         EventResponse { status: "spooled".to_owned(), message: reason, dedup_key: key, errors: Vec::new() };
     Ok((Exit::Spooled, serde_json::to_value(response)?))
+}
+
+fn may_succeed_later(error: &pd_client::Error) -> bool {
+    error.is_unavailable() || matches!(error, pd_client::Error::NoToken)
+}
+
+/// Spools a resolve that has reached its routing key, but may have been meant for another service. The event keeps
+/// its ID, so the server ignores the repeat.
+async fn spool_lookup(
+    session: &mut Session,
+    client: &Client,
+    event: Value,
+    lookup: Option<PendingLookup>,
+    id: &str,
+    delivery: &DeliveryArgs,
+) -> anyhow::Result<()> {
+    let problem = "the incident could not be looked up; if it is on another service";
+    if delivery.no_spool {
+        session.out.warn(&format!("{problem}, it stays open"));
+        return Ok(());
+    }
+    session.spool_event(client, event, lookup, id).await?;
+    if !delivery.no_background {
+        spool::retry::start(session);
+    }
+    session.out.warn(&format!("{problem}, pd will resolve its alert later (check with `pd spool`)"));
+    Ok(())
 }
 
 fn build_event(session: &mut Session, args: &Args) -> anyhow::Result<Value> {

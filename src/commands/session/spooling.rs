@@ -17,6 +17,12 @@ impl Session {
         Ok(Spool::at(self.directories()?.state.join("spool")))
     }
 
+    /// Whether a spooled event that is still to be sent needs a token.
+    pub(super) fn spool_needs_token(&self) -> bool {
+        let due = self.spool().ok().and_then(|spool| spool.due(self.now()).ok()).unwrap_or_default();
+        due.iter().any(|file| file.entry.as_ref().is_ok_and(Entry::needs_token))
+    }
+
     /// Acquires the lock for modifying the spool, or returns `None` if another process holds it.
     pub(crate) async fn lock_spool(&self, spool: &Spool) -> anyhow::Result<Option<spool::Lock>> {
         Ok(spool.lock_sending(Duration::from_secs(5), &*self.clock).await?)
@@ -101,7 +107,7 @@ impl Session {
         for (name, reason) in &flushed.rejected {
             let name = escape(name);
             let reason = escape(reason);
-            self.out.warn(&format!("the server rejected a queued event: {name}: {reason}"));
+            self.out.warn(&format!("a queued event was rejected: {name}: {reason}"));
         }
         self.report_outdated(&flushed.outdated);
         if flushed.stale > 0 {

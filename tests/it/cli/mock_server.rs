@@ -120,8 +120,8 @@ impl MockServer {
     }
 
     /// Makes `wait_for_events` time out.
-    pub(super) fn set_backlogged(&self) {
-        self.state.lock().unwrap().is_backlogged = true;
+    pub(super) fn set_backlogged(&self, is_backlogged: bool) {
+        self.state.lock().unwrap().is_backlogged = is_backlogged;
     }
 
     pub(super) fn set_not_ready(&self) {
@@ -257,6 +257,7 @@ async fn list(State(state): State<Shared>, RawQuery(query): RawQuery) -> Json<Va
     found.reverse();
     let mut response = page(found, "incidents", &query);
     if state.lock().unwrap().is_backlogged && query.contains("wait_for_events=true") {
+        tokio::time::sleep(Duration::from_millis(400)).await;
         response["incomplete"] = true.into();
     }
     response

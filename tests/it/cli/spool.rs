@@ -139,8 +139,8 @@ async fn rejected_and_unreadable_events_are_set_aside() {
     fake.listen();
     assert_snapshot!(shown(&machine.pd("spool flush").await, &fake), @r"
     ! sent 1 event from the spool
-    ! warning: the server rejected a queued event: a: Invalid routing key
-    ! warning: the server rejected a queued event: 0000000000000003-x: key must be a string at line 1 column 2
+    ! warning: a queued event was rejected: a: Invalid routing key
+    ! warning: a queued event was rejected: 0000000000000003-x: key must be a string at line 1 column 2
     ! warning: the server does not know the routing key, service or heartbeat of 1 event; check that it runs on the right data, or run `pd spool drop --rejected`
     = 7
     ");
@@ -175,24 +175,52 @@ async fn later_commands_warn_of_a_rejected_event() {
 }
 
 #[tokio::test]
-async fn failing_token_command_does_not_stop_events_that_need_no_token() {
-    let mut fake = MockServer::stopped();
+async fn failing_token_command_loses_no_alert() {
+    let fake = MockServer::start().await;
     let machine = Machine::new();
     let url = fake.url();
     machine.write_config(&format!(
         "current = 'test'\n[contexts.test]\nurl = '{url}'\ntoken_command = 'false'\nrouting_key = '{KEY}'\n"
     ));
-    assert_eq!(machine.pd("trigger one -k a").await.code, 8);
-    fake.listen();
-    for line in ["trigger two -k b", "resolve --event a"] {
+    // These need no token, so they do not wait for the command.
+    for line in ["trigger one -k a", "resolve --event a"] {
         let result = machine.pd(line).await;
-        assert!(result.code == 0 && result.stderr.contains("`false` failed"), "{result:?}");
+        assert!(result.code == 0 && !result.stderr.contains("`false`"), "{result:?}");
     }
-    for line in ["trigger three --service P000001", "resolve b"] {
+    let result = machine.pd("resolve a").await;
+    assert!(result.code == 4 && result.stderr.contains("nothing was sent"), "{result:?}");
+    assert_eq!(machine.pd("trigger two -k b --service P000001 --no-spool").await.code, 4);
+    for (line, code) in [("trigger two -k b --service P000001", 8), ("trigger three -k c", 0)] {
         let result = machine.pd(line).await;
-        assert!(result.code == 4 && result.stderr.contains("nothing was sent"), "{result:?}");
+        assert!(result.code == code && result.stderr.contains("`false` failed"), "{result:?}");
     }
-    assert_eq!(fake.event_lines(), ["trigger a", "trigger b", "resolve a"]);
+    assert_eq!(machine.env("PD_TOKEN", TOKEN).pd("spool flush").await.code, 0);
+    assert_eq!(fake.event_lines(), ["trigger a", "resolve a", "trigger c", "trigger b"]);
+}
+
+#[tokio::test]
+async fn resolve_during_a_backlog_sends_an_event_and_looks_the_incident_up_later() {
+    let fake = MockServer::start().await;
+    fake.change_incident(11, |incident| incident["alert_counts"]["all"] = 0.into());
+    fake.set_backlogged(true);
+    let machine = Machine::with(&fake);
+    let result = machine.pd("resolve queue").await;
+    assert!(result.code == 0 && result.stderr.contains("will resolve its alert later"), "{result:?}");
+    assert_eq!(fake.event_lines(), ["resolve queue"]);
+    assert_eq!(machine.pd("show 11 --jq .status").await.stdout, "acknowledged\n");
+
+    fake.set_backlogged(false);
+    assert_eq!(machine.pd("show 11 --jq .status").await.stdout, "resolved\n");
+}
+
+#[tokio::test]
+async fn lookup_does_not_give_up_on_a_server_that_is_waiting_for_events() {
+    let (fake, stopped) = (MockServer::start().await, MockServer::stopped());
+    fake.set_backlogged(true);
+    let urls = format!("{},{}", fake.url(), stopped.url());
+    let machine = Machine::new().env("PD_URL", &urls).env("PD_TOKEN", TOKEN);
+    let result = machine.pd("show queue --jq .status --retry 100ms").await;
+    assert_eq!(result.stdout, "acknowledged\n", "{result:?}");
 }
 
 #[tokio::test]
@@ -208,7 +236,7 @@ async fn resolve_without_a_routing_key_explains_why_it_is_not_queued() {
 async fn lookups_during_a_backlog_warn_and_queued_resolves_wait() {
     let mut fake = MockServer::stopped();
     fake.change_incident(11, |incident| incident["alert_counts"]["all"] = 0.into());
-    fake.set_backlogged();
+    fake.set_backlogged(true);
     let machine = Machine::with(&fake);
     assert_eq!(machine.pd("resolve queue").await.code, 8);
     fake.listen();
@@ -296,7 +324,8 @@ async fn queued_resolve_follows_a_queued_trigger_only_if_that_is_unambiguous() {
             assert_eq!(machine.pd(line).await.code, 8, "{line}");
         }
         fake.listen();
-        assert_eq!(machine.pd("spool flush").await.code, 0);
+        let is_ambiguous = lines.contains(&"resolve queue");
+        assert_eq!(machine.pd("spool flush").await.code, if is_ambiguous { 7 } else { 0 });
         let mut resolves = fake.events();
         resolves.retain(|event| event["event_action"] == "resolve");
         let keys: Vec<_> = resolves.iter().map(|event| event["routing_key"].as_str().unwrap()).collect();
@@ -337,7 +366,8 @@ async fn queued_resolve_closes_only_the_one_incident_that_had_the_key() {
         let machine = machine.env("PD_TOKEN", "wrong");
         assert_eq!(machine.pd("trigger unrelated -k other").await.code, 0);
         let machine = machine.env("PD_TOKEN", TOKEN);
-        assert!(machine.pd("spool flush").await.stderr.starts_with("sent 1 event from the spool\n"));
+        let report = machine.pd("spool flush").await.stderr;
+        assert_eq!(report.contains("still open: #1"), case == "two had the key", "{case}: {report}");
         assert_eq!(machine.pd("show 11 -o json").await.json()["status"], expected, "{case}");
         assert_eq!(machine.pd("show 12 -o json").await.json()["status"], "triggered", "{case}");
     }

@@ -69,3 +69,35 @@ fn queued_resolve_leaves_an_alert_that_another_service_triggered_later() {
     assert_eq!(flush(&rig), "sent 1 event from the spool\n");
     assert_eq!(firing_alerts(&rig, "backup"), "backup");
 }
+
+#[test]
+fn queued_resolve_leaves_another_teams_alert_and_says_so() {
+    let mut rig = start();
+    let setup = rig.shell(
+        "pd user create bob@example.org; pd policy create billing bob; pd service set billing --policy billing
+        pd team create ops me; pd team create finance bob; pd policy set billing --team finance",
+    );
+    assert!(setup.status.success(), "{setup:?}");
+    trigger(&rig, "billing", "backup");
+    let preview = String::from_utf8(rig.pd(&["resolve", "backup", "--dry-run"]).stderr).unwrap();
+    assert!(preview.contains("#1 on billing belongs to another team"), "{preview}");
+    queue_resolve(&mut rig, "backup");
+
+    let report = String::from_utf8(rig.pd(&["spool", "flush"]).stderr).unwrap();
+    assert!(report.contains("belongs to another team; still open: #1 on billing"), "{report}");
+    assert_eq!(firing_alerts(&rig, "backup"), "backup");
+}
+
+#[test]
+fn denied_resolve_is_not_sent_again_with_another_token() {
+    let mut rig = start();
+    rig.ok(&["user", "create", "olga@example.org", "--role", "observer"]);
+    let token = rig.ok(&["token", "create", "script", "--user", "olga", "-q"]);
+    trigger(&rig, "billing", "backup");
+    assert_eq!(firing_alerts(&rig, "backup"), "backup");
+    queue_resolve(&mut rig, "backup");
+
+    let denied = rig.command().env("PD_TOKEN", token.trim()).args(["spool", "flush"]).output().unwrap();
+    assert!(String::from_utf8_lossy(&denied.stderr).contains("was rejected: backup"), "{denied:?}");
+    assert_eq!(firing_alerts(&rig, "backup"), "backup");
+}
