@@ -13,7 +13,7 @@ use uuid::Uuid;
 
 use super::stored_batches::StoredBatches;
 use super::{Buffer, EVENTS_FORMAT, Slot, Throttle};
-use crate::peers::{BufferedEntry, Cursors, Request};
+use crate::peers::{BufferedEntry, Cursors, PendingEvents, Request};
 
 /// How long an unprocessed batch is kept while the database works.
 const KEPT_FOR: Duration = Duration::from_secs(30);
@@ -60,6 +60,12 @@ impl Copies {
 }
 
 impl Buffer {
+    pub(crate) fn pending_events(&self) -> PendingEvents {
+        let has_stored = !self.0.copies.own.lock().is_empty();
+        let has_buffered = self.with_logs(|logs| logs.iter().any(|log| log.waiting() > 0));
+        PendingEvents { has_buffered, has_unshared: has_stored || (has_buffered && self.local().is_none()) }
+    }
+
     /// Copies a stored batch of events, while `clients` wait for its confirmation.
     pub(crate) async fn copy_batch(&self, writer: Uuid, slot: Slot, body: Bytes, clients: usize) {
         let entry = Entry { writer, ..self.entry(EVENTS_FORMAT, body) };

@@ -10,7 +10,7 @@ use pd_wire::buffer::Mode;
 use tokio::sync::oneshot;
 
 use super::Buffer;
-use crate::peers::Request;
+use crate::peers::{PeerStatus, Request};
 
 const REFRESH_TIMEOUT: Duration = Duration::from_millis(1500);
 /// How long the paging server may take to decide a command. After that, this server decides it.
@@ -64,15 +64,22 @@ impl Buffer {
         self.ask(None, REFRESH_TIMEOUT).await;
     }
 
-    /// Whether the server works without the database, or has buffered events that the database has not seen yet.
-    pub fn is_in_use(&self) -> bool {
-        self.local().is_some() || self.with_logs(|logs| logs.iter().any(|log| log.waiting() > 0))
+    /// Whether this server works without the database, or any server has buffered events to replay.
+    pub async fn is_in_use(&self) -> bool {
+        self.local().is_some()
+            || self.pending_events().has_buffered
+            || self.0.peers.current_statuses().await.iter().any(|peer| peer.pending.has_buffered)
     }
 
     /// Has the paging server decide the buffered events of all servers, and fetches the result. Returns `false` if
-    /// no server is paging, as at the start and the end of an outage.
+    /// no server is paging yet, or if it cannot see all events, as at the start and the end of an outage.
     pub async fn decide_buffered_events(&self) -> bool {
         let peers = &self.0.peers;
+        let uses_database =
+            |peer: &PeerStatus| peer.has_database || peer.has_recovered || peer.pending.has_unshared;
+        if self.pending_events().has_unshared || peers.current_statuses().await.iter().any(uses_database) {
+            return false;
+        }
         let is_decided = match (self.mode(), peers.leader()) {
             (Mode::Paging, _) => true,
             (Mode::Standby, Some(leader)) => {

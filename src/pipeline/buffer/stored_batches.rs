@@ -52,6 +52,10 @@ impl StoredBatches {
         self.retain(|_, batch| now < batch.expires_at);
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.batches.is_empty()
+    }
+
     pub(super) fn get(&self, slot: Slot) -> Option<Entry> {
         Some(self.batches.get(&slot)?.entry.clone())
     }

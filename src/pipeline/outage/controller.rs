@@ -282,6 +282,7 @@ impl Controller {
                 Some(current) => current.local.state.synced,
                 None => self.sync_point(),
             },
+            pending: deps.buffer.pending_events(),
         }
     }
 

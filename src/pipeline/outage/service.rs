@@ -80,7 +80,8 @@ impl Outage {
         if self.monotonic() > confirmed_at + STALLED_AFTER {
             return PeerStatus { node: status.node, ..PeerStatus::default() };
         }
-        status
+        // The caller may be looking for an event that was accepted after the controller's last round.
+        PeerStatus { pending: self.deps.buffer.pending_events(), ..status }
     }
 
     async fn sync(&self, request: SyncRequest) -> SyncResponse {

@@ -13,7 +13,9 @@ use pd_base::clock::{SharedClock, within};
 use pd_base::mutex::Mutex;
 use pd_domain::command::{Command, CommandResult};
 
-pub use self::protocol::{BufferedEntry, Cursors, PeerStatus, Request, Response, SyncRequest, SyncResponse};
+pub use self::protocol::{
+    BufferedEntry, Cursors, PeerStatus, PendingEvents, Request, Response, SyncRequest, SyncResponse,
+};
 pub use self::relay::{StoreCall, StoreResult};
 use crate::ordered_watch::OrderedWatch;
 
@@ -138,6 +140,12 @@ impl Peers {
     pub(crate) async fn survey(&self) {
         let hello = || Request::Hello { node: self.0.node.clone(), url: self.0.url.clone() };
         join_all(self.urls().keys().map(|node| self.call(node, hello(), STATUS_TIMEOUT))).await;
+    }
+
+    /// Like [`Self::present`], but first asks the reachable peers, while a client is waiting.
+    pub(crate) async fn current_statuses(&self) -> Vec<PeerStatus> {
+        self.broadcast(&Request::Hello { node: self.0.node.clone(), url: self.0.url.clone() }).await;
+        self.present()
     }
 
     /// Asks a peer to decide a command. Returns `None` if it declines or does not respond.

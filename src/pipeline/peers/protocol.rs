@@ -79,6 +79,18 @@ pub struct PeerStatus {
     /// Whether the server is paging without the database, or is handing that work back.
     pub is_leader: bool,
     pub synced: SyncPoint,
+    #[serde(default)]
+    pub pending: PendingEvents,
+}
+
+/// The events that a server has accepted, and that the database's state does not include yet.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct PendingEvents {
+    /// Whether some are in the outage buffer, and have not been replayed.
+    pub has_buffered: bool,
+    /// Whether a paging server cannot fetch some of them, because they are in the database, or because this server has
+    /// no local state.
+    pub has_unshared: bool,
 }
 
 impl PeerStatus {

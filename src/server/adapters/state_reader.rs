@@ -43,7 +43,9 @@ impl StateReader for IncidentStateReader {
 
 impl IncidentStateReader {
     async fn wait_until_processed(&self) -> Result<(), journal::Error> {
-        while let Some(buffer) = self.buffer.as_ref().filter(|buffer| buffer.is_in_use()) {
+        while let Some(buffer) = &self.buffer
+            && buffer.is_in_use().await
+        {
             if buffer.decide_buffered_events().await {
                 return Ok(());
             }

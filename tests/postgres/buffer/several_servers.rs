@@ -152,15 +152,22 @@ fn lookup_during_an_outage_sees_buffered_events_or_says_that_it_may_not() {
     let link = Front::start();
     let setup = Setup::new(database.new_url(), BUFFER);
     let peer = add_peer(&setup, "two", &link);
+    let servers = [&setup.rig, &peer];
     database.crash();
 
-    for (round, server) in [&setup.rig, &peer].repeat(6).into_iter().enumerate() {
-        let key = format!("db{round}");
-        server.wait_until("the event is accepted", TIMEOUT, || server.trigger(&key).status == 202);
-        server.wait_until("the response is complete", TIMEOUT, || {
-            let response = server.get(&format!("/incidents?incident_key={key}&wait_for_events=true"));
+    for round in 0..40 {
+        if round == 12 {
+            database.up();
+        }
+        let (sender, reader, key) = (servers[round % 2], servers[round / 2 % 2], format!("db{round}"));
+        sender.wait_until("the event is accepted", TIMEOUT, || sender.trigger(&key).status == 202);
+        reader.wait_until("the response is complete", TIMEOUT, || {
+            let response = reader.get(&format!("/incidents?incident_key={key}&wait_for_events=true"));
             let is_complete = response.status == 200 && response.json()["incomplete"] != true;
-            assert!(!is_complete || response.json()["incidents"][0]["incident_key"] == key, "{response}");
+            assert!(
+                !is_complete || response.json()["incidents"][0]["incident_key"] == key,
+                "{key}: {response}"
+            );
             is_complete
         });
     }
