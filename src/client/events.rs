@@ -121,7 +121,7 @@ async fn list_services(client: &Client) -> Result<Vec<Typed<Service>>, Error> {
     client.all(&endpoints::LIST_SERVICES.call().with(param::INCLUDE, "integrations")).await
 }
 
-async fn named_service(client: &Client, name: &str) -> Result<Typed<Service>, Error> {
+pub(crate) async fn named_service(client: &Client, name: &str) -> Result<Typed<Service>, Error> {
     let services = list_services(client).await?;
     let service = match names::find(&services, name.strip_prefix("service/").unwrap_or(name)) {
         NameMatch::Exact(service) | NameMatch::Partial(service) => service,

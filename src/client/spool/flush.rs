@@ -8,7 +8,7 @@ use pd_wire::rest::incident::Incident;
 use super::lookup::{self, Outcome};
 use super::overtaking::{self, SkippedResolves};
 use super::{Entry, Error, Spool};
-use crate::{Client, events};
+use crate::Client;
 
 #[derive(Debug, Default)]
 pub struct FlushResult {
@@ -118,7 +118,7 @@ impl Flush<'_> {
     }
 
     async fn send(&mut self, id: &str, entry: &Entry) -> Result<(), Error> {
-        match deliver(self.client, id, entry).await {
+        match deliver(self.client, id, entry, &self.result.skipped_resolves).await {
             Ok(Delivery::Accepted(Outcome::LeftOpen { reason })) => self.reject(id, entry, reason, false)?,
             Ok(Delivery::Accepted(outcome)) => {
                 if let Outcome::Resolved(incident) = outcome {
@@ -196,13 +196,22 @@ enum Delivery {
     LookupFailed(crate::Error),
 }
 
-async fn deliver(client: &Client, id: &str, entry: &Entry) -> Result<Delivery, crate::Error> {
-    if overtaking::is_outdated(client, entry).await? {
+async fn deliver(
+    client: &Client,
+    id: &str,
+    entry: &Entry,
+    skipped: &SkippedResolves,
+) -> Result<Delivery, crate::Error> {
+    let is_outdated = overtaking::is_outdated(client, entry).await?;
+    // A lookup may still find the alert on a service that has had no new trigger.
+    if is_outdated && entry.pending_lookup.is_none() {
         return Ok(Delivery::Outdated);
     }
     // The second part of the file's ID is the event ID.
     let event_id = id.split_once('-').map_or(id, |(_, id)| id);
-    events::enqueue(client, event_id, &entry.event).await?;
+    if !is_outdated {
+        skipped.send_ahead(client, event_id, &entry.event).await?;
+    }
     let Some(pending) = &entry.pending_lookup else {
         return Ok(Delivery::Accepted(Outcome::Done));
     };

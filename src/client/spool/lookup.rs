@@ -13,7 +13,7 @@ use serde_json::json;
 
 use super::Entry;
 use crate::events::{self, Destination};
-use crate::{Client, Error, Typed, incidents};
+use crate::{Client, Error, RoutingKeyFilter, Typed, incidents};
 
 /// How far this machine's clock may be from the server's.
 const CLOCK_SKEW_MAX: Duration = Duration::from_secs(60);
@@ -52,7 +52,12 @@ pub(super) async fn resolve_on_any_service(
             reason: "timed out while earlier events were being processed".to_owned(),
         });
     }
-    let mut incidents = found.items;
+    let mut incidents = Vec::new();
+    for incident in found.items {
+        if !was_triggered_again(client, entry, &incident).await? {
+            incidents.push(incident);
+        }
+    }
     // A queued trigger opens its incident only now.
     incidents.retain(|incident| {
         !was_resolved_by(incident, entry.spooled_at)
@@ -65,6 +70,9 @@ pub(super) async fn resolve_on_any_service(
         return Ok(left_open(&incidents, "several services had this dedup key"));
     }
     if let Some(destination) = queued_trigger {
+        if destination.may_be_among(&entry.overtaken_by, client).await? {
+            return Ok(Outcome::Done);
+        }
         let mut event = json!({"event_action": "resolve", "dedup_key": key});
         destination.clone().set_on(&mut event);
         events::enqueue(client, &format!("{event_id}-2"), &event).await?;
@@ -82,11 +90,32 @@ pub(super) async fn resolve_on_any_service(
     Ok(if has_resolved { Outcome::Resolved(Box::new(incident.clone().into_inner())) } else { Outcome::Done })
 }
 
+/// Whether a trigger that overtook the resolve may have reached the incident.
+async fn was_triggered_again(client: &Client, resolve: &Entry, incident: &Incident) -> Result<bool, Error> {
+    for destination in &resolve.overtaken_by {
+        let has_reached = match destination {
+            Destination::RoutingKey(key) => RoutingKeyFilter::new(client, key).includes(incident).await?,
+            Destination::Service(name) => {
+                events::named_service(client, name).await?.head.id == incident.service.id
+            }
+        };
+        if has_reached {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 fn left_open(incidents: &[Typed<Incident>], cause: &str) -> Outcome {
     let describe =
         |incident: &Typed<Incident>| format!("#{} on {}", incident.incident_number, incident.service.name());
     let still_open: Vec<_> = incidents.iter().map(describe).collect();
-    Outcome::LeftOpen { reason: format!("{cause}; still open: {}", still_open.join(", ")) }
+    Outcome::LeftOpen {
+        reason: format!(
+            "{cause}, so only the default routing key was resolved; not resolved: {}",
+            still_open.join(", ")
+        ),
+    }
 }
 
 /// Allows for no clock skew, because any allowance would also include alerts that were triggered after the resolve.

@@ -1,10 +1,10 @@
-//! Keeps a resolve that could not be sent from closing an alert that has been triggered again.
+//! Handles a trigger that overtakes a resolve: the trigger must still page, and the resolve must not close its alert.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{Entry, Error, Spool};
 use crate::Client;
-use crate::events::Destination;
+use crate::events::{self, Destination};
 
 /// The resolves that a flush did not send, with the IDs of their files.
 #[derive(Debug, Default)]
@@ -27,11 +27,48 @@ impl SkippedResolves {
         }
     }
 
+    /// Sends an event ahead of these resolves. If one of them may be for the alert of a trigger, that alert is resolved
+    /// first. The trigger would otherwise join the old incident, and page nobody if that has been acknowledged.
+    ///
+    /// # Errors
+    /// Fails in the same way as [`events::enqueue`].
+    pub async fn send_ahead(&self, client: &Client, id: &str, event: &Value) -> Result<Value, crate::Error> {
+        if let Some(destination) = Destination::of(event).filter(|_| event["event_action"] == "trigger")
+            && self.may_be_for(&event["dedup_key"], &destination)
+        {
+            let mut resolve = json!({"event_action": "resolve", "dedup_key": event["dedup_key"]});
+            destination.set_on(&mut resolve);
+            // A resolve that may still arrive must be settled first. Any other failure must not stop the trigger.
+            if let Err(error) = events::enqueue(client, &format!("{id}-0"), &resolve).await
+                && error.is_unavailable()
+            {
+                return Err(error);
+            }
+        }
+        events::enqueue(client, id, event).await
+    }
+
+    fn may_be_for(&self, dedup_key: &Value, destination: &Destination) -> bool {
+        let is_for_alert = |resolve: &Entry| match (Destination::of(&resolve.event), destination) {
+            (Some(Destination::RoutingKey(own)), Destination::RoutingKey(other))
+                if resolve.pending_lookup.is_none() =>
+            {
+                own == *other
+            }
+            // Only the first trigger counts, so that its repeats do not page again.
+            _ => resolve.rejected.is_none() && !resolve.overtaken_by.contains(destination),
+        };
+        let has_routing_key = |resolve: &Entry| Destination::of(&resolve.event).as_ref() == Some(destination);
+        let here = self.for_this_server.iter().filter(|(_, resolve)| is_for_alert(resolve));
+        let elsewhere = self.for_other_urls.iter().filter(|(_, resolve)| has_routing_key(resolve));
+        here.chain(elsewhere).any(|(_, resolve)| resolve.event["dedup_key"] == *dedup_key)
+    }
+
     /// Handles `accepted`, an event that has overtaken these resolves. Sets aside those that would close its alert,
     /// and returns their dedup keys.
     ///
     /// Whether two different destinations lead to the same alert cannot be known without a token. Such a resolve
-    /// only remembers the trigger's destination, and `is_outdated` decides when it is sent.
+    /// only remembers the trigger's destination, and `is_outdated` or its lookup decides when it is sent.
     ///
     /// # Errors
     /// Returns an error if the spool cannot be modified.
@@ -53,8 +90,8 @@ impl SkippedResolves {
         }
         for (id, mut resolve) in std::mem::take(&mut self.for_this_server) {
             if resolve.event["dedup_key"] == key {
-                if resolve.pending_lookup.is_some()
-                    || Destination::of(&resolve.event).as_ref() == Some(&destination)
+                if resolve.pending_lookup.is_none()
+                    && Destination::of(&resolve.event).as_ref() == Some(&destination)
                 {
                     set_aside(spool, &id, &resolve)?;
                     outdated.push(key.to_owned());

@@ -81,7 +81,8 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let names = incident_names(args.bulk.incidents)?;
     session.out.check_columns(&view::INCIDENT_COLUMNS)?;
     let needs_token = !args.event || !args.bulk.service.is_empty();
-    let events = if needs_token { session.client_for_events()? } else { session.client_for_routing_key()? };
+    let events =
+        if needs_token { session.client_with_optional_token()? } else { session.client_for_routing_key()? };
     if args.event {
         let mut exit = Exit::Ok;
         let mut services = args.bulk.service;
@@ -90,6 +91,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         }
         // The server may be unreachable, so contact it only if a comma-separated list needs to be expanded.
         if services.iter().any(|name| name.contains(','))
+            && !session.has_unreadable_token
             && let Some(ids) = resolve_service_ids(&events, &services).await?
         {
             services = ids;
@@ -111,9 +113,13 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     // A resolve event cannot carry a note, so events are not an option if a note was given.
     let may_use_events = args.message.is_none() && !args.dry_run;
     let can_send = may_use_events && args.delivery.routing_key(&events).is_some();
+    let default_scope =
+        if args.delivery.routing_key.is_some() { Scope::RoutingKey } else { Scope::AnyService };
     if others.is_empty() && can_send && events.target().token.is_none() {
         warn_of_unchecked_keys(session, &keys, "no token is set");
-        return send_events(session, &events, &keys, Scope::RoutingKey, &args.delivery).await;
+        // If the token is only unreadable for now, the incident can be looked up later.
+        let scope = if session.has_unreadable_token { default_scope } else { Scope::RoutingKey };
+        return send_events(session, &events, &keys, scope, &args.delivery).await;
     }
 
     let client = session.client().await?;
@@ -159,8 +165,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     // Try only once, because the lookup has already waited for the server.
     let single_attempt = Timeouts { attempt: session.global.timeout, total: Duration::ZERO };
     let events = events.with_timeouts(single_attempt);
-    let scope = if args.delivery.routing_key.is_some() { Scope::RoutingKey } else { Scope::AnyService };
-    let exit = send_events(session, &events, &unavailable_keys, scope, &args.delivery).await?;
+    let exit = send_events(session, &events, &unavailable_keys, default_scope, &args.delivery).await?;
     match result.exit(false, true) {
         Exit::Ok => Ok(exit),
         failed => Ok(failed),
@@ -243,6 +248,7 @@ enum Scope<'a> {
 }
 
 fn resolve_event(
+    session: &Session,
     client: &Client,
     key: &str,
     scope: Scope<'_>,
@@ -252,7 +258,7 @@ fn resolve_event(
         Enqueue { event_action: Some("resolve".into()), dedup_key: Some(key.into()), ..Enqueue::default() };
     let mut event = serde_json::to_value(&event)?;
     let service = if let Scope::Service(name) = scope { Some(name) } else { None };
-    trigger::set_destination(&mut event, service, delivery, client)?;
+    trigger::set_destination(session, &mut event, service, delivery, client)?;
     Ok(event)
 }
 
@@ -282,7 +288,7 @@ async fn send_events(
 ) -> anyhow::Result<Exit> {
     let mut exit = Exit::Ok;
     for key in keys {
-        let event = resolve_event(client, key, scope, delivery)?;
+        let event = resolve_event(session, client, key, scope, delivery)?;
         let lookup = match scope {
             Scope::AnyService => pending_lookup(session, client, key, &event),
             Scope::RoutingKey | Scope::Service(_) => None,

@@ -105,6 +105,7 @@ impl DeliveryArgs {
 /// The service is not looked up until the event is sent, so that an unreachable server does not prevent the alert
 /// from being spooled.
 pub(crate) fn set_destination(
+    session: &Session,
     event: &mut Value,
     service: Option<&str>,
     delivery: &DeliveryArgs,
@@ -114,7 +115,10 @@ pub(crate) fn set_destination(
         event["routing_key"] = delivery.require_routing_key(client)?.into();
         return Ok(());
     };
-    require_token(client)?;
+    // The event can wait in the spool until the token can be read.
+    if !session.has_unreadable_token {
+        require_token(client)?;
+    }
     event[events::SERVICE_FIELD] = service.into();
     Ok(())
 }
@@ -132,11 +136,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         session.client_for_routing_key()?
     };
     let mut event = build_event(session, &args)?;
-    match args.service.as_deref() {
-        // The event waits in the spool until the token can be read.
-        Some(service) if session.has_unreadable_token => event[events::SERVICE_FIELD] = service.into(),
-        service => set_destination(&mut event, service, &args.delivery, &client)?,
-    }
+    set_destination(session, &mut event, args.service.as_deref(), &args.delivery, &client)?;
     if let Some(key) = event["dedup_key"].as_str().filter(|key| is_bare_number(key))
         && session.out.is_text()
     {
@@ -213,7 +213,7 @@ pub(crate) async fn send_or_spool(
     }
     let id = session.fresh_key();
     let reason = if flushed.can_send() {
-        match events::enqueue(client, &id, &event).await {
+        match flushed.skipped_resolves.send_ahead(client, &id, &event).await {
             Ok(response) => {
                 session.record_sent(&event, flushed.skipped_resolves);
                 if lookup.is_some() {
@@ -223,7 +223,7 @@ pub(crate) async fn send_or_spool(
             }
             Err(error) if may_succeed_later(&error) && !delivery.no_spool => escape(&error.to_string()),
             Err(error) => {
-                if matches!(error, pd_client::Error::Auth { .. })
+                if matches!(error, pd_client::Error::Auth { is_denied: false, .. })
                     && event.get(events::SERVICE_FIELD).is_some()
                 {
                     session.out.warn("the event was not sent; to send it without a token, use --routing-key");

@@ -187,15 +187,23 @@ async fn failing_token_command_loses_no_alert() {
         let result = machine.pd(line).await;
         assert!(result.code == 0 && !result.stderr.contains("`false`"), "{result:?}");
     }
-    let result = machine.pd("resolve a").await;
+    let result = machine.pd("resolve 10").await;
     assert!(result.code == 4 && result.stderr.contains("nothing was sent"), "{result:?}");
     assert_eq!(machine.pd("trigger two -k b --service P000001 --no-spool").await.code, 4);
-    for (line, code) in [("trigger two -k b --service P000001", 8), ("trigger three -k c", 0)] {
+    for (line, code) in [
+        ("trigger two -k b --service P000001", 8),
+        ("resolve --event b --service P000001", 8),
+        ("trigger three -k c", 0),
+        (&format!("resolve c --routing-key {KEY}"), 0),
+    ] {
         let result = machine.pd(line).await;
         assert!(result.code == code && result.stderr.contains("`false` failed"), "{result:?}");
     }
     assert_eq!(machine.env("PD_TOKEN", TOKEN).pd("spool flush").await.code, 0);
-    assert_eq!(fake.event_lines(), ["trigger a", "resolve a", "trigger c", "trigger b"]);
+    assert_eq!(
+        fake.event_lines(),
+        ["trigger a", "resolve a", "trigger c", "resolve c", "trigger b", "resolve b"]
+    );
 }
 
 #[tokio::test]
@@ -269,7 +277,7 @@ async fn resolve_that_waits_for_a_token_does_not_close_a_later_incident() {
             machine.pd("spool flush").await.stderr,
             "warning: a queued resolve for disk will not be sent, because it was triggered again\n"
         );
-        assert_eq!(fake.event_lines(), ["trigger disk"]);
+        assert_eq!(fake.event_lines(), ["resolve disk", "trigger disk"]);
         assert_eq!(machine.pd("spool list -o json").await.json()[0]["state"], "rejected");
     }
 }
@@ -284,7 +292,8 @@ async fn resolve_is_still_sent_after_a_trigger_for_another_service_has_overtaken
 
     let machine = machine.env("PD_TOKEN", TOKEN);
     assert_eq!(machine.pd("spool flush").await.stderr, "sent 1 event from the spool\n");
-    assert_eq!(fake.event_lines(), ["trigger disk", "resolve disk"]);
+    assert_eq!(fake.event_lines(), ["resolve disk", "trigger disk", "resolve disk"]);
+    assert_eq!(fake.events()[2]["routing_key"], SECOND_KEY);
 }
 
 #[tokio::test]
@@ -367,7 +376,7 @@ async fn queued_resolve_closes_only_the_one_incident_that_had_the_key() {
         assert_eq!(machine.pd("trigger unrelated -k other").await.code, 0);
         let machine = machine.env("PD_TOKEN", TOKEN);
         let report = machine.pd("spool flush").await.stderr;
-        assert_eq!(report.contains("still open: #1"), case == "two had the key", "{case}: {report}");
+        assert_eq!(report.contains("not resolved: #1"), case == "two had the key", "{case}: {report}");
         assert_eq!(machine.pd("show 11 -o json").await.json()["status"], expected, "{case}");
         assert_eq!(machine.pd("show 12 -o json").await.json()["status"], "triggered", "{case}");
     }
