@@ -90,7 +90,8 @@ impl Session {
             );
         } else if self.saw_stale() {
             self.out.warn("the server could not sync with its database, and may not know the latest alerts and changes; see `pd status`");
-        } else if self.saw_unprocessed_events() {
+        }
+        if self.saw_unprocessed_events() {
             self.out.warn("the server has not processed all events yet, so a new incident may have been missed; see `pd status`");
         }
         if self.warnings.saw_unchecked_dry_run.load(Ordering::Relaxed) {

@@ -27,14 +27,14 @@ impl SkippedResolves {
         }
     }
 
-    /// Sends an event ahead of these resolves. If one of them may be for the alert of a trigger, that alert is resolved
+    /// Sends an event ahead of these resolves. If one of them is for the alert of a trigger, that alert is resolved
     /// first. The trigger would otherwise join the old incident, and page nobody if that has been acknowledged.
     ///
     /// # Errors
     /// Fails in the same way as [`events::enqueue`].
     pub async fn send_ahead(&self, client: &Client, id: &str, event: &Value) -> Result<Value, crate::Error> {
         if let Some(destination) = Destination::of(event).filter(|_| event["event_action"] == "trigger")
-            && self.may_be_for(&event["dedup_key"], &destination)
+            && self.has_resolve_for(&event["dedup_key"], &destination)
         {
             let mut resolve = json!({"event_action": "resolve", "dedup_key": event["dedup_key"]});
             destination.set_on(&mut resolve);
@@ -48,20 +48,26 @@ impl SkippedResolves {
         events::enqueue(client, id, event).await
     }
 
-    fn may_be_for(&self, dedup_key: &Value, destination: &Destination) -> bool {
-        let is_for_alert = |resolve: &Entry| match (Destination::of(&resolve.event), destination) {
-            (Some(Destination::RoutingKey(own)), Destination::RoutingKey(other))
-                if resolve.pending_lookup.is_none() =>
-            {
-                own == *other
-            }
-            // Only the first trigger counts, so that its repeats do not page again.
-            _ => resolve.rejected.is_none() && !resolve.overtaken_by.contains(destination),
+    /// Whether one of these resolves is certainly for this alert. A guess could end another service's escalation.
+    fn has_resolve_for(&self, dedup_key: &Value, destination: &Destination) -> bool {
+        // One that awaits only its lookup has already been sent to its destination.
+        let unsent = self.for_this_server.iter().filter(|(_, resolve)| resolve.pending_lookup.is_none());
+        unsent.chain(&self.for_other_urls).any(|(_, resolve)| {
+            resolve.event["dedup_key"] == *dedup_key
+                && Destination::of(&resolve.event).as_ref() == Some(destination)
+        })
+    }
+
+    /// Whether a resolve that names a service is waiting, and only a token could tell if it is for this trigger's alert.
+    pub fn may_precede(&self, trigger: &Value) -> bool {
+        let is_uncertain = |resolve: &Entry| {
+            resolve.event.get(events::SERVICE_FIELD).is_some()
+                && Destination::of(&resolve.event) != Destination::of(trigger)
         };
-        let has_routing_key = |resolve: &Entry| Destination::of(&resolve.event).as_ref() == Some(destination);
-        let here = self.for_this_server.iter().filter(|(_, resolve)| is_for_alert(resolve));
-        let elsewhere = self.for_other_urls.iter().filter(|(_, resolve)| has_routing_key(resolve));
-        here.chain(elsewhere).any(|(_, resolve)| resolve.event["dedup_key"] == *dedup_key)
+        trigger["event_action"] == "trigger"
+            && self.for_this_server.iter().any(|(_, resolve)| {
+                resolve.event["dedup_key"] == trigger["dedup_key"] && is_uncertain(resolve)
+            })
     }
 
     /// Handles `accepted`, an event that has overtaken these resolves. Sets aside those that would close its alert,
@@ -110,6 +116,9 @@ impl SkippedResolves {
 /// Whether a trigger that overtook this resolve may be for the same alert.
 pub(super) async fn is_outdated(client: &Client, resolve: &Entry) -> Result<bool, crate::Error> {
     let Some(destination) = Destination::of(&resolve.event) else { return Ok(false) };
+    if matches!(destination, Destination::Service(_)) {
+        client.target().token.as_ref().ok_or(crate::Error::NoToken)?;
+    }
     destination.may_be_among(&resolve.overtaken_by, client).await
 }
 

@@ -277,7 +277,7 @@ async fn resolve_that_waits_for_a_token_does_not_close_a_later_incident() {
             machine.pd("spool flush").await.stderr,
             "warning: a queued resolve for disk will not be sent, because it was triggered again\n"
         );
-        assert_eq!(fake.event_lines(), ["resolve disk", "trigger disk"]);
+        assert_eq!(fake.event_lines(), ["trigger disk"]);
         assert_eq!(machine.pd("spool list -o json").await.json()[0]["state"], "rejected");
     }
 }
@@ -288,12 +288,13 @@ async fn resolve_is_still_sent_after_a_trigger_for_another_service_has_overtaken
     let machine = Machine::with(&fake).env("PD_TOKEN", "wrong");
     assert_eq!(machine.pd("resolve --event disk --service P000001").await.code, 8);
     fake.listen();
-    assert_eq!(machine.pd("trigger elsewhere -k disk").await.code, 0);
+    let trigger = machine.pd("trigger elsewhere -k disk").await;
+    assert!(trigger.code == 0 && trigger.stderr.contains("is still queued"), "{trigger:?}");
 
     let machine = machine.env("PD_TOKEN", TOKEN);
     assert_eq!(machine.pd("spool flush").await.stderr, "sent 1 event from the spool\n");
-    assert_eq!(fake.event_lines(), ["resolve disk", "trigger disk", "resolve disk"]);
-    assert_eq!(fake.events()[2]["routing_key"], SECOND_KEY);
+    assert_eq!(fake.event_lines(), ["trigger disk", "resolve disk"]);
+    assert_eq!(fake.events()[1]["routing_key"], SECOND_KEY);
 }
 
 #[tokio::test]

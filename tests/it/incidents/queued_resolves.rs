@@ -104,14 +104,12 @@ fn denied_resolve_is_not_sent_again_with_another_token() {
 
 #[test]
 fn trigger_that_overtakes_a_resolve_pages_once_and_stays_open() {
-    for (service, resolve) in
-        [("default", "--event backup --service default"), ("default", "backup"), ("billing", "backup")]
-    {
+    for service in ["default", "billing"] {
         let mut rig = start();
         trigger(&rig, service, "backup");
         rig.ok(&["ack", "backup"]);
         rig.kill9();
-        assert_eq!(rig.shell(&format!("pd resolve {resolve} --no-background")).status.code(), Some(8));
+        assert_eq!(rig.shell("pd resolve backup --no-background").status.code(), Some(8));
         rig.up();
         for _ in 0..2 {
             assert!(
@@ -122,6 +120,22 @@ fn trigger_that_overtakes_a_resolve_pages_once_and_stays_open() {
         flush(&rig);
         let incidents = rig.list("/incidents?date_range=all&wait_for_events=true", "incidents");
         let statuses: Vec<_> = incidents.iter().map(|incident| &incident["status"]).collect();
-        assert_eq!(statuses, ["resolved", "triggered"], "{service}: {resolve}");
+        assert_eq!(statuses, ["resolved", "triggered"], "{service}");
     }
+}
+
+#[test]
+fn resolve_that_waits_for_a_token_never_closes_an_alert_of_another_service() {
+    let mut rig = start();
+    trigger(&rig, "default", "backup");
+    rig.kill9();
+    let queued = rig.shell("pd resolve --event backup --service billing --no-background");
+    assert_eq!(queued.status.code(), Some(8));
+    rig.up();
+    assert!(rig.shell("PD_TOKEN=expired pd trigger again -k backup --no-background").status.success());
+
+    flush(&rig);
+    let incidents = rig.list("/incidents?date_range=all&wait_for_events=true", "incidents");
+    let statuses: Vec<_> = incidents.iter().map(|incident| &incident["status"]).collect();
+    assert_eq!(statuses, ["triggered"]);
 }
