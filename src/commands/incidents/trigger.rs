@@ -223,7 +223,7 @@ pub(crate) async fn send_or_spool(
             }
             Err(error) if may_succeed_later(&error) && !delivery.no_spool => escape(&error.to_string()),
             Err(error) => {
-                if matches!(error, pd_client::Error::Auth { is_denied: false, .. })
+                if matches!(error, pd_client::Error::Auth { .. })
                     && event.get(events::SERVICE_FIELD).is_some()
                 {
                     session.out.warn("the event was not sent; to send it without a token, use --routing-key");
