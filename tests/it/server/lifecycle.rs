@@ -134,13 +134,16 @@ fn new_integration_key_works_immediately() {
 #[test]
 fn starting_second_server_does_not_change_current_cli_context() {
     let mut rig = Rig::start_alone("");
-    assert!(rig.output().contains("pd trigger \"hello\"\n"), "{}", rig.output());
+    // The hints are printed after the line that the rig waits for.
+    let wait_for_hint =
+        |rig: &Rig, hint: &str| rig.wait_until(hint, Duration::from_secs(20), || rig.output().contains(hint));
+    wait_for_hint(&rig, "pd trigger \"hello\"\n");
     assert_eq!(rig.term(), Some(0));
     let other = rig.home().join("other");
     rig.set_data_dir(&other);
     rig.up();
-    assert!(rig.output().contains("context `local-2`"), "{}", rig.output());
-    assert!(rig.output().contains("pd trigger \"hello\" --context local-2"), "{}", rig.output());
+    wait_for_hint(&rig, "context `local-2`");
+    wait_for_hint(&rig, "pd trigger \"hello\" --context local-2");
     let current = || {
         let output = rig.command().args(["context", "show", "-q"]).output().unwrap();
         String::from_utf8(output.stdout).unwrap()
