@@ -298,7 +298,10 @@ fn parse_contexts(path: &Path, top: &mut Section<'_, '_>) -> Contexts {
     top.ignore("tui");
     let mut contexts = BTreeMap::new();
     let mut teams = BTreeMap::new();
+    // These include the invalid contexts, which have their own errors.
+    let mut names = Vec::new();
     for (name, mut section) in top.named("contexts") {
+        names.push(name.clone());
         if let Some(team) = section.text("team", |text| Ok(text.to_owned())) {
             teams.insert(name.clone(), team);
         }
@@ -306,8 +309,8 @@ fn parse_contexts(path: &Path, top: &mut Section<'_, '_>) -> Contexts {
             contexts.insert(name, context);
         }
     }
-    if let Some(name) = current.as_ref().filter(|name| !contexts.contains_key(*name)) {
-        let known = contexts.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
+    if let Some(name) = current.as_ref().filter(|name| !names.contains(name)) {
+        let known = names.join(", ");
         top.report_key("current", format!("context `{name}` not found"), format!("contexts: {known}"));
     }
     Contexts { path: path.to_path_buf(), current, contexts, teams, exposed: false }

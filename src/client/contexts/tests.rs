@@ -91,8 +91,8 @@ fn error_for_invalid_config_file_includes_location_and_hint() {
     for (text, expected) in [
         ("current = \"a\"", "f:1:1: context `a` not found\n  contexts: "),
         (
-            "[contexts.a]\ntoken = \"t\"",
-            "f:2:1: [contexts.a] has no `url`\n  expected `url = \"http://HOST:PORT\"`",
+            "current = \"a\"\n[contexts.a]\ntoken = \"t\"",
+            "f:3:1: [contexts.a] has no `url`\n  expected `url = \"http://HOST:PORT\"`",
         ),
         (
             "[contexts.a]\nurl = \"ftp://x\"",
