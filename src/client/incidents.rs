@@ -7,7 +7,8 @@ use pd_wire::endpoint::Call;
 use pd_wire::rest::dry_run::DryRunOutcome;
 use pd_wire::rest::envelope::{Many, Paged};
 use pd_wire::rest::incident::{BulkSnooze, Incident, IncidentStatus, IncidentUpdate, Snooze};
-use pd_wire::rest::reference::ReferenceInput;
+use pd_wire::rest::reference::{Reference, ReferenceInput};
+use pd_wire::rest::user::User;
 use pd_wire::{endpoints, param};
 
 use super::error::Error;
@@ -92,13 +93,19 @@ impl Client {
         if incident.teams.is_empty() {
             return Ok(false);
         }
-        let user = match self.one(&endpoints::GET_CURRENT_USER.call()).await {
-            // An account token has no user.
-            Err(Error::Rejected { .. }) => return Ok(false),
-            user => user?,
-        };
-        let is_member = user.teams.iter().any(|own| incident.teams.iter().any(|team| team.id == own.id));
-        Ok(!user.teams.is_empty() && !is_member)
+        let Some(user) = self.current_user().await? else { return Ok(false) };
+        Ok(!user.teams.is_empty() && !have_common_team(&user.teams, &incident.teams))
+    }
+
+    /// Fetches the token's user, or returns `None` for an account token.
+    ///
+    /// # Errors
+    /// Returns an error if the request fails.
+    pub async fn current_user(&self) -> Result<Option<User>, Error> {
+        match self.one(&endpoints::GET_CURRENT_USER.call()).await {
+            Err(Error::Rejected { .. }) => Ok(None),
+            result => Ok(Some(result?.into_inner())),
+        }
     }
 
     /// Fetches the incident with this ID or number.
@@ -177,6 +184,10 @@ impl Client {
         }
         Ok(DryRunOutcome::combine(outcomes))
     }
+}
+
+pub fn have_common_team(first: &[Reference], second: &[Reference]) -> bool {
+    first.iter().any(|team| second.iter().any(|other| other.id == team.id))
 }
 
 /// Builds the update for one incident in a batch request.

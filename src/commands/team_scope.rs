@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use pd_base::encoding::shell_quote;
 use pd_base::kind::Kind;
 use pd_client::contexts::Contexts;
+use pd_client::incidents::have_common_team;
 use pd_client::names::{self, NameMatch};
 use pd_client::{Client, Error, Listed};
 use pd_wire::endpoint::Call;
@@ -12,7 +13,6 @@ use pd_wire::rest::compat::TEAM_SCOPE_ABILITY;
 use pd_wire::rest::envelope::Paged;
 use pd_wire::rest::incident::{Incident, IncidentStatus};
 use pd_wire::rest::reference::Reference;
-use pd_wire::rest::user::User;
 use pd_wire::{endpoints, param};
 
 use crate::error::CliError;
@@ -85,7 +85,7 @@ impl TeamArgs {
             session.out.warn(&format!("{message}, so all teams are shown; {CHANGE_DEFAULT}"));
             return Ok(TeamScope::default());
         };
-        let user = if purpose == Purpose::View { None } else { current_user(client).await? };
+        let user = if purpose == Purpose::View { None } else { client.current_user().await? };
         let own = if user.is_some() { " and your own incidents" } else { "" };
         session
             .out
@@ -162,10 +162,6 @@ impl TeamScope {
     }
 }
 
-pub(crate) fn have_common_team(first: &[Reference], second: &[Reference]) -> bool {
-    first.iter().any(|team| second.iter().any(|other| other.id == team.id))
-}
-
 /// Returns the name or ID of the context's default team. A server that is given by its URL has no context.
 pub(crate) fn default_team(session: &Session, context: Option<&str>) -> anyhow::Result<Option<String>> {
     let Some(context) = context else { return Ok(None) };
@@ -210,14 +206,6 @@ pub(crate) async fn find_exact(client: &Client, name: &str) -> Result<Option<Ref
     let candidates = client.all(&endpoints::LIST_TEAMS.call().with(param::QUERY, name)).await?;
     let NameMatch::Exact(team) = names::find(&candidates, name) else { return Ok(None) };
     Ok(Some(team.head.clone()))
-}
-
-/// Fetches the token's user, or returns `None` for an account token.
-pub(crate) async fn current_user(client: &Client) -> Result<Option<User>, Error> {
-    match client.one(&endpoints::GET_CURRENT_USER.call()).await {
-        Err(Error::Rejected { .. }) => Ok(None),
-        result => Ok(Some(result?.into_inner())),
-    }
 }
 
 /// Fails unless the server has [`TEAM_SCOPE_ABILITY`].

@@ -8,7 +8,7 @@ use pd_base::kind::Kind;
 use pd_base::text::count_of;
 use pd_base::triage::including_p1;
 use pd_client::names::including_other_teams;
-use pd_client::{Client, Typed};
+use pd_client::{Client, Typed, incidents};
 use pd_wire::endpoint::Call;
 use pd_wire::rest::envelope::Paged;
 use pd_wire::rest::incident::{Incident, IncidentStatus};
@@ -21,7 +21,7 @@ use crate::error::{CliError, Exit};
 use crate::lookup;
 use crate::output::escape;
 use crate::session::Session;
-use crate::team_scope::{self, Purpose, TeamArgs};
+use crate::team_scope::{Purpose, TeamArgs};
 
 /// Maximum number of incidents in one round. Each round fetches the matching incidents and then changes them.
 const ROUND_SIZE: usize = 10_000;
@@ -192,10 +192,10 @@ async fn other_teams(client: &Client, incidents: &[Typed<Incident>]) -> String {
         return String::new();
     }
     // If the user's teams are unknown, name every team rather than fail.
-    let user = team_scope::current_user(client).await.ok().flatten();
+    let user = client.current_user().await.ok().flatten();
     let own_teams = user.map(|user| user.teams).unwrap_or_default();
     let others =
-        incidents.iter().filter(|incident| !team_scope::have_common_team(&own_teams, &incident.teams));
+        incidents.iter().filter(|incident| !incidents::have_common_team(&own_teams, &incident.teams));
     let owners =
         others.flat_map(|incident| incident.teams.iter().map(|team| (team.name(), incident.incident_number)));
     escape(&including_other_teams(owners))
