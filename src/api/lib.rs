@@ -140,6 +140,7 @@ pub fn openapi() -> serde_json::Value {
     let others = [
         endpoints::SEND_EVENT.route,
         endpoints::SEND_CHANGE_EVENT.route,
+        endpoints::MATCH_SERVICE.route,
         endpoints::PING_HEARTBEAT.route,
         endpoints::POLL_CLI_LOGIN.route,
     ];

@@ -32,6 +32,9 @@ pub enum Error {
         /// How long the server asked the client to wait before retrying.
         retry_after: Option<Duration>,
     },
+    /// A lookup by dedup key is inconclusive, because the server is behind or cannot reach its database.
+    #[error("cannot look up the incident, because the server has not processed all events yet")]
+    EventsPending,
     /// An authentication or authorization failure: 401, 402 or 403.
     #[error("{}{message}", if *is_denied { "" } else { "the server rejected the token: " })]
     Auth {
@@ -94,7 +97,13 @@ pub enum Error {
 impl Error {
     /// Whether the server is temporarily unavailable, so that a later retry may succeed.
     pub fn is_unavailable(&self) -> bool {
-        matches!(self, Self::Unreachable { .. } | Self::Untrusted { .. } | Self::Unavailable { .. })
+        matches!(
+            self,
+            Self::Unreachable { .. }
+                | Self::Untrusted { .. }
+                | Self::Unavailable { .. }
+                | Self::EventsPending
+        )
     }
 
     /// Whether the token is valid but lacks a permission.

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 
 use pd_base::kind::EVENTS_V2;
+use pd_base::time::Timestamp;
+use pd_wire::event::{ServiceMatch, ServiceQuery};
 use pd_wire::rest::integration::Integration;
 use pd_wire::rest::reference::Linked;
 use pd_wire::rest::service::Service;
@@ -42,6 +44,41 @@ impl Destination {
         }
     }
 
+    /// Whether events for the two destinations reach the same integration. Only two service names need a token.
+    pub(crate) async fn is_same_as(&self, other: &Self, client: &Client) -> Result<bool, Error> {
+        match (self, other) {
+            _ if self == other => Ok(true),
+            (Self::RoutingKey(key), Self::RoutingKey(other_key)) => Ok(key.eq_ignore_ascii_case(other_key)),
+            (Self::RoutingKey(key), Self::Service(name)) | (Self::Service(name), Self::RoutingKey(key)) => {
+                let service = Some(without_kind(name).to_owned());
+                match_service(
+                    client,
+                    ServiceQuery { routing_key: key.clone(), service, ..Default::default() },
+                )
+                .await
+            }
+            (Self::Service(name), Self::Service(other_name)) => {
+                let services = list_services(client).await?;
+                Ok(select_service(&services, name)?.head.id == select_service(&services, other_name)?.head.id)
+            }
+        }
+    }
+
+    /// Whether this destination, and no other, had an open alert with the dedup key at that time.
+    pub(crate) async fn had_only_alert(
+        &self,
+        dedup_key: &str,
+        at: Timestamp,
+        client: &Client,
+    ) -> Result<bool, Error> {
+        let routing_key = match self {
+            Self::RoutingKey(key) => key.clone(),
+            Self::Service(name) => routing_key(client, name).await?,
+        };
+        let (dedup_key, at) = (Some(dedup_key.to_owned()), Some(at.to_iso_millis()));
+        match_service(client, ServiceQuery { routing_key, service: None, dedup_key, at }).await
+    }
+
     /// Whether one of the other destinations has the same routing key, or that cannot be ruled out.
     pub(crate) async fn may_be_among(&self, others: &BTreeSet<Self>, client: &Client) -> Result<bool, Error> {
         if others.is_empty() {
@@ -62,6 +99,10 @@ impl Destination {
             Self::Service(name) => Ok(only_key(&find_service(client, name).await?.1).map(str::to_owned)),
         }
     }
+}
+
+async fn match_service(client: &Client, query: ServiceQuery) -> Result<bool, Error> {
+    Ok(client.call(&endpoints::MATCH_SERVICE.send(query)).await?.json::<ServiceMatch>()?.matches)
 }
 
 /// Returns the IDs of the integrations that certainly do not accept this routing key.
@@ -117,28 +158,45 @@ pub async fn is_disabled(client: &Client, name: &str) -> Result<bool, Error> {
     Ok(named_service(client, name).await?.status == "disabled")
 }
 
+/// Whether the named service has Events API v2 integrations besides the one that receives the events which name it.
+///
+/// # Errors
+/// Returns an error if the service lookup fails, as described for [`routing_key`].
+pub async fn has_several_keys(client: &Client, name: &str) -> Result<bool, Error> {
+    let service = named_service(client, name).await?;
+    let integrations = service.integrations.iter().filter_map(Linked::object);
+    Ok(integrations.filter(|integration| integration.head.kind == EVENTS_V2).count() > 1)
+}
+
 async fn list_services(client: &Client) -> Result<Vec<Typed<Service>>, Error> {
+    client.require_token()?;
     client.all(&endpoints::LIST_SERVICES.call().with(param::INCLUDE, "integrations")).await
 }
 
 pub(crate) async fn named_service(client: &Client, name: &str) -> Result<Typed<Service>, Error> {
-    let services = list_services(client).await?;
-    let service = match names::find(&services, name.strip_prefix("service/").unwrap_or(name)) {
-        NameMatch::Exact(service) | NameMatch::Partial(service) => service,
+    select_service(&list_services(client).await?, name).cloned()
+}
+
+fn select_service<'a>(services: &'a [Typed<Service>], name: &str) -> Result<&'a Typed<Service>, Error> {
+    match names::find(services, without_kind(name)) {
+        NameMatch::Exact(service) | NameMatch::Partial(service) => Ok(service),
         NameMatch::Ambiguous(several) => {
             let candidate = |service: &&Typed<Service>| format!("{} {}", service.head.id, service.name);
             let candidates = several.iter().map(candidate).collect();
-            return Err(Error::Ambiguous { name: name.to_owned(), candidates });
+            Err(Error::Ambiguous { name: name.to_owned(), candidates })
         }
         NameMatch::NoMatch => {
             let suggestion = names::suggest(name, services.iter().map(|service| service.name.as_str()));
             let suggestion =
                 suggestion.map(|suggestion| format!("; did you mean `{suggestion}`?")).unwrap_or_default();
             let message = format!("service `{name}` not found{suggestion}");
-            return Err(Error::NotFound { message, path: "/services".to_owned(), is_unknown_path: false });
+            Err(Error::NotFound { message, path: "/services".to_owned(), is_unknown_path: false })
         }
-    };
-    Ok(service.clone())
+    }
+}
+
+fn without_kind(name: &str) -> &str {
+    name.strip_prefix("service/").unwrap_or(name)
 }
 
 /// Returns a service's ID, and the integration that receives the events which name the service.
@@ -183,7 +241,6 @@ pub async fn request(client: &Client, event: &Value) -> Result<Request, Error> {
     let mut event = event.clone();
     let mut service_without_key = None;
     if let Some(service) = event.as_object_mut().and_then(|event| event.remove(SERVICE_FIELD)) {
-        client.target().token.as_ref().ok_or(Error::NoToken)?;
         let (service, integration) = find_service(client, service.as_str().unwrap_or_default()).await?;
         let key = integration.integration_key;
         if is_masked(&key) {

@@ -88,6 +88,8 @@ pub struct ResponseWarnings {
     pub saw_stale: AtomicBool,
     /// Set if a lookup by dedup key may have missed events that the server had accepted but not processed.
     pub saw_unprocessed_events: AtomicBool,
+    /// Set if a trigger overtook a queued resolve, and the server could not tell whether both are for one alert.
+    pub saw_unmatched_resolve: AtomicBool,
     /// Set if an event was written to the server's outage buffer.
     pub saw_buffered: AtomicBool,
     /// Set if the server does not support dry runs.
@@ -134,6 +136,11 @@ impl Client {
 
     pub fn target(&self) -> &Target {
         &self.target
+    }
+
+    /// Fails unless there is a token, so that a queued event can wait for one without a request.
+    pub(crate) fn require_token(&self) -> Result<(), Error> {
+        if self.target.token.is_some() { Ok(()) } else { Err(Error::NoToken) }
     }
 
     pub fn reporting_to(self, warnings: Arc<ResponseWarnings>) -> Self {

@@ -224,6 +224,9 @@ fn client_error(error: &pd_client::Error) -> (Exit, Option<String>) {
         Error::Unavailable { .. } => {
             (Exit::Unreachable, Some("run `pd doctor` or check the server log".to_owned()))
         }
+        Error::EventsPending => {
+            (Exit::Unreachable, Some("try again in a moment; see `pd status`".to_owned()))
+        }
         Error::Auth { is_denied: true, .. } => (Exit::Auth, None),
         Error::NoToken => (Exit::Auth, Some("fix the context's token, or set PD_TOKEN".to_owned())),
         Error::Auth { .. } => (Exit::Auth, Some(TOKEN_HINT.to_owned())),
@@ -235,11 +238,9 @@ fn client_error(error: &pd_client::Error) -> (Exit, Option<String>) {
             (Exit::NotFound, Some(format!("add one with `pd integration add {service} events`")))
         }
         Error::SharedDedupKey { .. } => {
-            (Exit::Usage, Some("use the incident number; `pd resolve` also accepts --routing-key".to_owned()))
+            (Exit::Usage, Some("use the incident number; in a script, use `pd resolve --event`".to_owned()))
         }
-        Error::Ambiguous { .. } => {
-            (Exit::Usage, Some("use a longer ID prefix, or the incident number".to_owned()))
-        }
+        Error::Ambiguous { .. } => (Exit::Usage, Some("use one of these IDs".to_owned())),
         Error::PdOnly { .. } => (
             Exit::Failed,
             Some("see `pd help pagerduty` for the commands that work with PagerDuty".to_owned()),
@@ -337,7 +338,7 @@ mod tests {
         check(not_found("/incidents/12").into(), 5, "pd list --all");
         check(not_found("/schedules/P1A2B3C/overrides/Q1").into(), 5, "pd override list");
         let ambiguous = pd_client::Error::Ambiguous { name: "Q1A2".into(), candidates: vec!["Q1A2B".into()] };
-        check(ambiguous.into(), 2, "longer ID prefix");
+        check(ambiguous.into(), 2, "one of these IDs");
         check(pd_client::Error::PdOnly { path: "/undo".into() }.into(), 1, "pd help pagerduty");
         check(
             pd_client::Error::Rejected { status: 400, code: None, message: "m".into(), errors: Vec::new() }

@@ -1,10 +1,10 @@
 //! The environment that a command runs in: global options, output, clock and API clients.
 
 mod spooling;
+mod warnings;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -64,39 +64,6 @@ impl Session {
 
     pub fn with_classifier(self, classifier: Classifier) -> Self {
         Self { classifier, ..self }
-    }
-
-    pub(super) fn saw_stale(&self) -> bool {
-        self.warnings.saw_stale.load(Ordering::Relaxed)
-    }
-
-    /// Suppresses the stale data warning. Call this if the command has already explained the outage.
-    pub(super) fn forget_stale(&self) {
-        self.warnings.saw_stale.store(false, Ordering::Relaxed);
-    }
-
-    pub(super) fn saw_buffered(&self) -> bool {
-        self.warnings.saw_buffered.load(Ordering::Relaxed)
-    }
-
-    pub(super) fn saw_unprocessed_events(&self) -> bool {
-        self.warnings.saw_unprocessed_events.load(Ordering::Relaxed)
-    }
-
-    pub fn print_response_warnings(&mut self) {
-        if self.saw_buffered() {
-            self.out.warn(
-                "the server cannot reach its database, so it has buffered the event on its own disk; see `pd status`",
-            );
-        } else if self.saw_stale() {
-            self.out.warn("the server could not sync with its database, and may not know the latest alerts and changes; see `pd status`");
-        }
-        if self.saw_unprocessed_events() {
-            self.out.warn("the server has not processed all events yet, so a new incident may have been missed; see `pd status`");
-        }
-        if self.warnings.saw_unchecked_dry_run.load(Ordering::Relaxed) {
-            self.out.warn("this server does not support dry runs, so it may still reject the change");
-        }
     }
 
     /// Runs an async command until it finishes or the user presses Ctrl-C.
@@ -370,6 +337,11 @@ impl Session {
     /// Creates an API client. Any spooled events are sent before the client is returned.
     pub async fn client(&mut self) -> anyhow::Result<Client> {
         let target = self.target()?;
+        self.client_for(target).await
+    }
+
+    /// Like [`Self::client`], for a server whose token has already been read.
+    pub(crate) async fn client_for(&mut self, target: Target) -> anyhow::Result<Client> {
         self.is_signed_out = target.token.is_none() && !target.is_pagerduty();
         let client = self.new_client(target, RETRY)?;
         let flushed = self.flush(&client).await;

@@ -4,10 +4,14 @@
 
 use std::borrow::Cow;
 use std::fmt;
+use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use serde_json::value::RawValue;
+
+/// How far a client's clock may be from the server's when a queued resolve is matched with its alert.
+pub const CLOCK_SKEW_MAX: Duration = Duration::from_secs(60);
 
 /// The body of `POST /v2/enqueue`. This schema describes only the field types, and the server validates the
 /// values.
@@ -174,6 +178,28 @@ fn text_or_number<'de: 'a, 'a, D: Deserializer<'de>>(deserializer: D) -> Result<
         }
     }
     deserializer.deserialize_option(Nullable)
+}
+
+/// Asks whether a routing key leads to a service, which is identified by either `service`, or `dedup_key` and `at`.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+pub struct ServiceQuery {
+    pub routing_key: String,
+    /// A service's ID, its name or a unique part of its name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service: Option<String>,
+    /// The dedup key of an alert that only one integration had.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dedup_key: Option<String>,
+    /// When that alert was open, in ISO 8601 format. One that was resolved up to a minute earlier counts too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at: Option<String>,
+}
+
+/// The response to a `ServiceQuery`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct ServiceMatch {
+    /// Whether the routing key's integration receives the events that name the service, or had the alert.
+    pub matches: bool,
 }
 
 /// The response to an event, which contains either its dedup key or the reasons why it was rejected.

@@ -9,6 +9,7 @@ mod empty;
 pub mod endpoint;
 pub mod endpoints;
 pub mod event;
+pub mod name_match;
 pub mod openapi;
 pub mod param;
 pub mod rest;

@@ -4,6 +4,7 @@
 mod call;
 pub mod email;
 mod grafana_oncall;
+mod match_service;
 mod opsgenie;
 mod pagerduty;
 pub mod smtp;
@@ -93,6 +94,7 @@ impl Inbound {
             .route("/nagios/2010-04-15/create_event", post(pagerduty::nagios))
             .route(change_path, post(pagerduty::change))
             .route(&format!("{DRY_RUN_PREFIX}{change_path}"), post(pagerduty::dry_run_change))
+            .route(pd_wire::endpoints::MATCH_SERVICE.route.path, post(match_service::respond))
             .merge(grafana_oncall::routes())
             .merge(opsgenie::routes())
             .nest("/jsm/ops/integration", opsgenie::routes())

@@ -3,7 +3,6 @@
 
 use axum::extract::{Path, Request};
 use http::{HeaderValue, Method, Uri, header};
-use pd_base::kind::EVENTS_V2;
 use pd_domain::access::Access;
 use pd_domain::event::EventAction;
 use pd_domain::id::IntegrationId;
@@ -27,8 +26,7 @@ pub(crate) fn routes() -> Routes {
 /// Accepts an event for a service. The request and response bodies are the same as for `/v2/enqueue`.
 async fn enqueue(cx: RequestContext, Path(id): Path<String>, request: Request) -> ApiResult {
     let service = cx.object::<Service>(&id)?;
-    let integration = service.integrations.iter().min_by_key(|integration| &*integration.kind != EVENTS_V2);
-    let integration = integration.ok_or_else(|| {
+    let integration = service.events_integration().ok_or_else(|| {
         Error::invalid(format!("service `{}` has no integration that accepts events", service.name))
     })?;
     let key = HeaderValue::from_str(integration.routing_key.as_str())
@@ -61,12 +59,15 @@ fn authorize_event(
     if event.as_ref().is_some_and(|event| event.action == EventAction::Trigger) {
         return Ok(());
     }
+    let action = match event {
+        Some(_) => format!("acknowledge or resolve alerts of service `{}`", service.name),
+        None => format!("send service `{}` anything but a valid trigger event", service.name),
+    };
     // The alert may have been routed or reassigned to another team.
     let alert = event.and_then(|event| cx.state.open_alert(integration, &event.dedup_key?));
     if let Some((incident, _)) = alert.and_then(|alert| cx.state.alert(alert)) {
         return cx.authorize_incident(incident);
     }
-    let action = format!("send service `{}` anything but a valid trigger event", service.name);
     cx.authorize(Access::Respond, &cx.state.service_teams(service.id), &action)
 }
 

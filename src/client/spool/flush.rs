@@ -118,7 +118,25 @@ impl Flush<'_> {
     }
 
     async fn send(&mut self, id: &str, entry: &Entry) -> Result<(), Error> {
-        match deliver(self.client, id, entry, &self.result.skipped_resolves).await {
+        let delivery = deliver(self.client, id, entry, &self.result.skipped_resolves).await;
+        let mut entry = entry.clone();
+        if let (Ok(Delivery::LookupFailed(_)), Some(lookup)) = (&delivery, &mut entry.pending_lookup)
+            && !lookup.is_event_sent
+        {
+            lookup.is_event_sent = true;
+            self.spool.update(id, &entry)?;
+        }
+        self.record(id, &entry, delivery)
+    }
+
+    /// Removes the event, sets it aside or leaves it queued, depending on how its delivery went.
+    fn record(
+        &mut self,
+        id: &str,
+        entry: &Entry,
+        delivery: Result<Delivery, crate::Error>,
+    ) -> Result<(), Error> {
+        match delivery {
             Ok(Delivery::Accepted(Outcome::LeftOpen { reason })) => self.reject(id, entry, reason, false)?,
             Ok(Delivery::Accepted(outcome)) => {
                 if let Outcome::Resolved(incident) = outcome {
@@ -209,7 +227,8 @@ async fn deliver(
     }
     // The second part of the file's ID is the event ID.
     let event_id = id.split_once('-').map_or(id, |(_, id)| id);
-    if !is_outdated {
+    let is_sent = entry.pending_lookup.as_ref().is_some_and(|lookup| lookup.is_event_sent);
+    if !is_outdated && !is_sent {
         skipped.send_ahead(client, event_id, &entry.event).await?;
     }
     let Some(pending) = &entry.pending_lookup else {

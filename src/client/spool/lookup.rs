@@ -1,9 +1,9 @@
 //! Finishes a `pd resolve KEY` that was queued because its incident could not be looked up.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use pd_base::time::Timestamp;
+use pd_wire::event::CLOCK_SKEW_MAX;
 use pd_wire::rest::alert::{AlertStatus, AlertUpdate};
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::incident::{Incident, IncidentStatus, IncidentUpdate};
@@ -15,14 +15,14 @@ use super::Entry;
 use crate::events::{self, Destination};
 use crate::{Client, Error, RoutingKeyFilter, Typed, incidents};
 
-/// How far this machine's clock may be from the server's.
-const CLOCK_SKEW_MAX: Duration = Duration::from_secs(60);
-
 /// Marks a queued resolve whose incident could not be looked up, and may therefore be on any service.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct PendingLookup {
     /// Where the trigger with the same dedup key is sent, if it was queued too.
     pub queued_trigger: Option<Destination>,
+    /// Whether the event has reached its routing key, so that only the lookup is left.
+    #[serde(default)]
+    pub is_event_sent: bool,
 }
 
 /// What the lookup has added to sending the event.
@@ -41,28 +41,23 @@ pub(super) async fn resolve_on_any_service(
     client: &Client,
     event_id: &str,
     entry: &Entry,
-    PendingLookup { queued_trigger }: &PendingLookup,
+    PendingLookup { queued_trigger, .. }: &PendingLookup,
 ) -> Result<Outcome, Error> {
     let Some(key) = entry.event["dedup_key"].as_str() else { return Ok(Outcome::Done) };
-    client.target().token.as_ref().ok_or(Error::NoToken)?;
+    client.require_token()?;
     let found = incidents::list_with_key(client, key, true).await?;
     if found.incomplete {
-        return Err(Error::Unreachable {
-            url: client.target().display_urls(),
-            reason: "timed out while earlier events were being processed".to_owned(),
-        });
+        return Err(Error::EventsPending);
     }
     let mut incidents = Vec::new();
     for incident in found.items {
-        if !was_triggered_again(client, entry, &incident).await? {
+        // A queued trigger opens its incident only now.
+        let was_open = !was_resolved_by(&incident, entry.spooled_at)
+            && (queued_trigger.is_some() || was_created_by(&incident.created_at, entry.spooled_at));
+        if was_open && !was_triggered_again(client, entry, &incident).await? {
             incidents.push(incident);
         }
     }
-    // A queued trigger opens its incident only now.
-    incidents.retain(|incident| {
-        !was_resolved_by(incident, entry.spooled_at)
-            && (queued_trigger.is_some() || was_created_by(&incident.created_at, entry.spooled_at))
-    });
     let services: BTreeSet<_> = incidents.iter().map(|incident| &incident.service.id).collect();
     let is_ambiguous = services.len() > 1;
     incidents.retain(|incident| incident.status != IncidentStatus::Resolved);

@@ -1,8 +1,10 @@
 //! Handles a trigger that overtakes a resolve: the trigger must still page, and the resolve must not close its alert.
 
+use std::sync::atomic::Ordering;
+
 use serde_json::{Value, json};
 
-use super::{Entry, Error, Spool};
+use super::{Entry, Error, PendingLookup, Spool};
 use crate::Client;
 use crate::events::{self, Destination};
 
@@ -33,48 +35,56 @@ impl SkippedResolves {
     /// # Errors
     /// Fails in the same way as [`events::enqueue`].
     pub async fn send_ahead(&self, client: &Client, id: &str, event: &Value) -> Result<Value, crate::Error> {
-        if let Some(destination) = Destination::of(event).filter(|_| event["event_action"] == "trigger")
-            && self.has_resolve_for(&event["dedup_key"], &destination)
-        {
+        let Some(destination) = Destination::of(event).filter(|_| event["event_action"] == "trigger") else {
+            return events::enqueue(client, id, event).await;
+        };
+        let found = self.find_resolve_for(client, &event["dedup_key"], &destination).await;
+        if let Ok(Some(resolve_id)) = found {
             let mut resolve = json!({"event_action": "resolve", "dedup_key": event["dedup_key"]});
             destination.set_on(&mut resolve);
+            // Concurrent triggers derive the same ID, so that one cannot resolve the alert that another has opened.
             // A resolve that may still arrive must be settled first. Any other failure must not stop the trigger.
-            if let Err(error) = events::enqueue(client, &format!("{id}-0"), &resolve).await
+            if let Err(error) = events::enqueue(client, &format!("{resolve_id}-0"), &resolve).await
                 && error.is_unavailable()
             {
                 return Err(error);
             }
         }
-        events::enqueue(client, id, event).await
+        let response = events::enqueue(client, id, event).await?;
+        client.warnings.saw_unmatched_resolve.fetch_or(found.is_err(), Ordering::Relaxed);
+        Ok(response)
     }
 
-    /// Whether one of these resolves is certainly for this alert. A guess could end another service's escalation.
-    fn has_resolve_for(&self, dedup_key: &Value, destination: &Destination) -> bool {
-        // One that awaits only its lookup has already been sent to its destination.
-        let unsent = self.for_this_server.iter().filter(|(_, resolve)| resolve.pending_lookup.is_none());
-        unsent.chain(&self.for_other_urls).any(|(_, resolve)| {
-            resolve.event["dedup_key"] == *dedup_key
-                && Destination::of(&resolve.event).as_ref() == Some(destination)
-        })
-    }
-
-    /// Whether a resolve that names a service is waiting, and only a token could tell if it is for this trigger's alert.
-    pub fn may_precede(&self, trigger: &Value) -> bool {
-        let is_uncertain = |resolve: &Entry| {
-            resolve.event.get(events::SERVICE_FIELD).is_some()
-                && Destination::of(&resolve.event) != Destination::of(trigger)
-        };
-        trigger["event_action"] == "trigger"
-            && self.for_this_server.iter().any(|(_, resolve)| {
-                resolve.event["dedup_key"] == trigger["dedup_key"] && is_uncertain(resolve)
-            })
+    /// Returns the ID of a resolve that is known to be for this alert. A guess could end another service's escalation,
+    /// so this fails if the server cannot tell, as one before 0.5.0 cannot.
+    async fn find_resolve_for(
+        &self,
+        client: &Client,
+        dedup_key: &Value,
+        destination: &Destination,
+    ) -> Result<Option<&str>, crate::Error> {
+        let has_key = |(_, resolve): &&(String, Entry)| resolve.event["dedup_key"] == *dedup_key;
+        for (id, resolve) in self.for_other_urls.iter().filter(has_key) {
+            if Destination::of(&resolve.event).as_ref() == Some(destination) {
+                return Ok(Some(id));
+            }
+        }
+        let mut result = Ok(None);
+        for (id, resolve) in self.for_this_server.iter().filter(has_key) {
+            match is_due_at(client, resolve, destination).await {
+                Ok(true) => return Ok(Some(id)),
+                Ok(false) => {}
+                Err(error) => result = Err(error),
+            }
+        }
+        result
     }
 
     /// Handles `accepted`, an event that has overtaken these resolves. Sets aside those that would close its alert,
     /// and returns their dedup keys.
     ///
-    /// Whether two different destinations lead to the same alert cannot be known without a token. Such a resolve
-    /// only remembers the trigger's destination, and `is_outdated` or its lookup decides when it is sent.
+    /// A resolve that is addressed differently only remembers the trigger's destination. `is_outdated` or its lookup
+    /// decides when it is sent.
     ///
     /// # Errors
     /// Returns an error if the spool cannot be modified.
@@ -113,12 +123,41 @@ impl SkippedResolves {
     }
 }
 
+/// Whether the resolve is meant for the alert at `destination`, and has not closed it yet.
+async fn is_due_at(
+    client: &Client,
+    resolve: &Entry,
+    destination: &Destination,
+) -> Result<bool, crate::Error> {
+    for earlier in &resolve.overtaken_by {
+        // The alert there is newer than the resolve.
+        if earlier.is_same_as(destination, client).await? {
+            return Ok(false);
+        }
+    }
+    let Some(own) = Destination::of(&resolve.event) else { return Ok(false) };
+    let is_addressed = own.is_same_as(destination, client).await?;
+    match &resolve.pending_lookup {
+        None => Ok(is_addressed),
+        Some(lookup) if is_addressed => Ok(!lookup.is_event_sent),
+        Some(PendingLookup { queued_trigger: Some(meant), .. }) => {
+            meant.is_same_as(destination, client).await
+        }
+        Some(PendingLookup { queued_trigger: None, .. }) => {
+            let key = resolve.event["dedup_key"].as_str().unwrap_or_default();
+            let is_meant = destination.had_only_alert(key, resolve.spooled_at, client).await?;
+            // Another context may be another team's, and only the resolve's token could tell.
+            if is_meant && resolve.context != client.target().context {
+                return Err(crate::Error::NoToken);
+            }
+            Ok(is_meant)
+        }
+    }
+}
+
 /// Whether a trigger that overtook this resolve may be for the same alert.
 pub(super) async fn is_outdated(client: &Client, resolve: &Entry) -> Result<bool, crate::Error> {
     let Some(destination) = Destination::of(&resolve.event) else { return Ok(false) };
-    if matches!(destination, Destination::Service(_)) {
-        client.target().token.as_ref().ok_or(crate::Error::NoToken)?;
-    }
     destination.may_be_among(&resolve.overtaken_by, client).await
 }
 

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use pd_base::kind::Kind;
-use pd_client::events::Destination;
+use pd_client::events::{self, Destination};
 use pd_client::incidents::{IncidentName, is_id_prefix};
 use pd_client::spool::PendingLookup;
-use pd_client::{Client, RoutingKeyFilter, Timeouts};
+use pd_client::{Client, RoutingKeyFilter, Timeouts, Typed};
 use pd_wire::event::Enqueue;
-use pd_wire::rest::incident::IncidentStatus;
+use pd_wire::rest::incident::{Incident, IncidentStatus};
 use serde_json::Value;
 
 use super::bulk::{self, Bulk};
@@ -122,7 +122,11 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         return send_events(session, &events, &keys, scope, &args.delivery).await;
     }
 
-    let client = session.client().await?;
+    // A token command may prompt, so it must not run twice.
+    let client = match events.target().token {
+        Some(_) => session.client_for(events.target().clone()).await?,
+        None => session.client().await?,
+    };
     let mut found = Vec::new();
     let mut unavailable_keys = Vec::new();
     let filter = args.delivery.routing_key.as_deref().map(|key| RoutingKeyFilter::new(&client, key));
@@ -134,8 +138,12 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             // The caller's own trigger may be among these events, and the incident that was found another team's.
             _ => session.saw_unprocessed_events(),
         };
+        if is_unreliable && may_be_key(&name) && can_send {
+            unavailable_keys.push(name);
+            continue;
+        }
+        let lookup = if is_unreliable && may_be_key(&name) { only_if_open(lookup) } else { lookup };
         match lookup {
-            _ if is_unreliable && may_be_key(&name) && can_send => unavailable_keys.push(name),
             Err(error) if error.is_unavailable() && may_be_key(&name) && may_use_events => {
                 session.out.warn(&format!(
                     "`{}` cannot be queued without a routing key; use --event with --service instead",
@@ -169,6 +177,17 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     match result.exit(false, true) {
         Exit::Ok => Ok(exit),
         failed => Ok(failed),
+    }
+}
+
+/// While events are pending, "not found" and "already resolved" may both be wrong.
+fn only_if_open(
+    lookup: Result<Typed<Incident>, pd_client::Error>,
+) -> Result<Typed<Incident>, pd_client::Error> {
+    match lookup {
+        Ok(incident) if incident.status == IncidentStatus::Resolved => Err(pd_client::Error::EventsPending),
+        Err(pd_client::Error::NotFound { .. }) => Err(pd_client::Error::EventsPending),
+        other => other,
     }
 }
 
@@ -270,9 +289,9 @@ fn pending_lookup(session: &Session, client: &Client, key: &str, resolve: &Value
     match Vec::from_iter(queued.unwrap_or_default()).as_slice() {
         // An alert that was sent with another routing key probably belongs to another team's script.
         [] if env("PD_ROUTING_KEY").is_some() => None,
-        [] => Some(PendingLookup { queued_trigger: None }),
+        [] => Some(PendingLookup::default()),
         [only] if Destination::of(resolve).as_ref() != Some(only) => {
-            Some(PendingLookup { queued_trigger: Some(only.clone()) })
+            Some(PendingLookup { queued_trigger: Some(only.clone()), is_event_sent: false })
         }
         // The trigger has the same routing key, or the dedup key is ambiguous.
         _ => None,
@@ -293,6 +312,12 @@ async fn send_events(
             Scope::AnyService => pending_lookup(session, client, key, &event),
             Scope::RoutingKey | Scope::Service(_) => None,
         };
+        if matches!(scope, Scope::AnyService) && lookup.is_none() && env("PD_ROUTING_KEY").is_some() {
+            session.out.warn(&format!(
+                "`{}` could not be looked up, so its incident stays open unless it was triggered with PD_ROUTING_KEY",
+                escape(key)
+            ));
+        }
         let (outcome, response) = trigger::send_or_spool(session, client, event, lookup, delivery).await?;
         if session.out.is_quiet() {
             session.out.text(&escape(key))?;
@@ -309,6 +334,15 @@ async fn send_events(
         if outcome != Exit::Ok {
             exit = outcome;
         }
+    }
+    if let (Exit::Ok, Scope::Service(name)) = (exit, scope)
+        && events::has_several_keys(client, name).await.unwrap_or(false)
+    {
+        session.out.warn(&format!(
+            "`{}` has several routing keys, and --service uses the first; for an alert that was sent with another, \
+             pass that with --routing-key",
+            escape(name)
+        ));
     }
     // The server accepts an event before it looks for the alert, so the response is the same when nothing matches.
     if exit == Exit::Ok && session.out.is_text() {

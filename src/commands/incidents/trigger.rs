@@ -216,14 +216,17 @@ pub(crate) async fn send_or_spool(
         match flushed.skipped_resolves.send_ahead(client, &id, &event).await {
             Ok(response) => {
                 session.record_sent(&event, flushed.skipped_resolves);
-                if lookup.is_some() {
+                if let Some(lookup) = lookup {
                     spool_lookup(session, client, event, lookup, &id, delivery).await?;
                 }
                 return Ok((Exit::Ok, response));
             }
             Err(error) if may_succeed_later(&error) && !delivery.no_spool => escape(&error.to_string()),
             Err(error) => {
+                // A team that denies a resolve would not want its routing key to be used instead.
+                let is_forbidden = error.is_denied() && event["event_action"] != "trigger";
                 if matches!(error, pd_client::Error::Auth { .. })
+                    && !is_forbidden
                     && event.get(events::SERVICE_FIELD).is_some()
                 {
                     session.out.warn("the event was not sent; to send it without a token, use --routing-key");
@@ -257,13 +260,12 @@ fn may_succeed_later(error: &pd_client::Error) -> bool {
     error.is_unavailable() || matches!(error, pd_client::Error::NoToken)
 }
 
-/// Spools a resolve that has reached its routing key, but may have been meant for another service. The event keeps
-/// its ID, so the server ignores the repeat.
+/// Spools a resolve that has reached its routing key, but may have been meant for another service.
 async fn spool_lookup(
     session: &mut Session,
     client: &Client,
     event: Value,
-    lookup: Option<PendingLookup>,
+    lookup: PendingLookup,
     id: &str,
     delivery: &DeliveryArgs,
 ) -> anyhow::Result<()> {
@@ -272,7 +274,7 @@ async fn spool_lookup(
         session.out.warn(&format!("{problem}, it stays open"));
         return Ok(());
     }
-    session.spool_event(client, event, lookup, id).await?;
+    session.spool_event(client, event, Some(PendingLookup { is_event_sent: true, ..lookup }), id).await?;
     if !delivery.no_background {
         spool::retry::start(session);
     }

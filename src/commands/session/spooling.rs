@@ -79,12 +79,6 @@ impl Session {
 
     /// Records that a new event was sent directly, ahead of the resolves that a flush has skipped.
     pub(crate) fn record_sent(&mut self, event: &Value, mut overtaken: SkippedResolves) {
-        if overtaken.may_precede(event) {
-            self.out.warn(
-                "a resolve with this dedup key is still queued; if it is for the same alert, this trigger joins the old \
-                 incident, which pages nobody if it is acknowledged",
-            );
-        }
         let Ok(spool) = self.spool() else { return };
         match overtaken.set_aside_outdated(&spool, event) {
             Ok(dedup_keys) => self.report_outdated(&dedup_keys),

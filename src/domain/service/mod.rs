@@ -14,7 +14,7 @@ use std::time::Duration;
 use pd_base::fields::{is_default, present};
 use pd_base::integration::IntegrationKind;
 use pd_base::integration::settings::Settings;
-use pd_base::kind::Kind;
+use pd_base::kind::{EVENTS_V2, Kind};
 use pd_base::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use strum::VariantArray;
@@ -116,6 +116,11 @@ impl Service {
 
     pub fn integration(&self, id: IntegrationId) -> Option<&Integration> {
         self.integrations.iter().find(|integration| integration.id == id)
+    }
+
+    /// Returns the integration that receives the events which name this service instead of a routing key.
+    pub fn events_integration(&self) -> Option<&Integration> {
+        self.integrations.iter().min_by_key(|integration| &*integration.kind != EVENTS_V2)
     }
 }
 

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::endpoint::BodyLimit::{Document, File};
 use crate::endpoint::{Endpoint, Id, Ids, extension, standard};
-use crate::event::{Enqueue, EventResponse};
+use crate::event::{Enqueue, EventResponse, ServiceMatch, ServiceQuery};
 use crate::param::*;
 use crate::rest::change_event::{ChangeEvent, NewChangeEvent};
 use crate::rest::envelope::{Many, One, Paged};
@@ -18,6 +18,12 @@ pub static SEND_SERVICE_EVENT: Endpoint<Id, Enqueue<'static>, EventResponse> =
         .limit(Document)
         .status(202)
         .fails_with::<Value>();
+/// Lets a client that has no token keep an alert's events in order, if only some of them name the service.
+pub static MATCH_SERVICE: Endpoint<(), ServiceQuery, ServiceMatch> =
+    extension("POST /v2/match_service", Observe, "Check whether a routing key belongs to a service")
+        .public()
+        .fails_with::<EventResponse>()
+        .repeatable();
 pub static SEND_EMAIL: Endpoint<(), One<IncomingMail>, ()> =
     extension("POST /mails", Respond, "Send an alert as an email").limit(File);
 /// Records a heartbeat ping. The request is safe to repeat, because the server deduplicates pings.

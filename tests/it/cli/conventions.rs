@@ -16,7 +16,7 @@ async fn unique_id_prefix_is_accepted() {
     ! error: `Q000` is ambiguous (2 matches)
     !   Q0000000000012 #12 disk full on db-1\x1b]0;x\x07
     !   Q0000000000011 #11 queue too long
-    ! hint: use a longer ID prefix, or the incident number
+    ! hint: use one of these IDs
     = 2
     ");
     assert_snapshot!(machine.pd("show QZZZ").await.snapshot_text(), @r"

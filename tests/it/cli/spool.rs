@@ -241,6 +241,16 @@ async fn resolve_without_a_routing_key_explains_why_it_is_not_queued() {
 }
 
 #[tokio::test]
+async fn resolve_during_a_backlog_does_not_claim_that_the_incident_is_missing() {
+    let fake = MockServer::start().await;
+    let machine = Machine::new().env("PD_URL", &fake.url()).env("PD_TOKEN", TOKEN);
+    assert_eq!(machine.pd("resolve just-triggered").await.code, 5);
+    fake.set_backlogged(true);
+    let result = machine.pd("resolve just-triggered").await;
+    assert!(result.code == 6 && result.stderr.contains("use --event with --service"), "{result:?}");
+}
+
+#[tokio::test]
 async fn lookups_during_a_backlog_warn_and_queued_resolves_wait() {
     let mut fake = MockServer::stopped();
     fake.change_incident(11, |incident| incident["alert_counts"]["all"] = 0.into());
@@ -411,7 +421,8 @@ async fn trigger_for_another_url_sets_aside_a_resolve_with_the_same_routing_key(
 async fn queued_resolve_stays_with_the_routing_key_from_the_environment() {
     let mut fake = MockServer::stopped();
     let machine = Machine::with(&fake).env("PD_ROUTING_KEY", KEY);
-    assert_eq!(machine.pd("resolve queue").await.code, 8);
+    let result = machine.pd("resolve queue").await;
+    assert!(result.code == 8 && result.stderr.contains("stays open unless"), "{result:?}");
     fake.listen();
     assert_eq!(machine.pd("spool flush").await.code, 0);
     assert_eq!(machine.pd("show 11 -o json").await.json()["status"], "acknowledged");

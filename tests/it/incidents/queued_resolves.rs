@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use pd_kit::rig::Rig;
+use serde_json::Value;
 
 /// Starts a server on which the services `default` and `billing` both group their alerts.
 fn start() -> Rig {
@@ -32,6 +33,23 @@ fn queue_resolve(rig: &mut Rig, key: &str) {
     rig.up();
 }
 
+/// Returns a command that triggers `backup` on `billing`, but cannot send the queued events that need a token.
+fn trigger_billing_without_token(rig: &Rig) -> String {
+    let services = rig.list("/services?query=billing&include[]=integrations", "services");
+    let key = services[0]["integrations"][0]["integration_key"].as_str().unwrap();
+    format!("PD_TOKEN=expired pd trigger again -k backup --routing-key {key} --no-background")
+}
+
+fn make_queue_stale(rig: &Rig) {
+    let files =
+        std::fs::read_dir(rig.home().join("state/pd/spool")).unwrap().map(|file| file.unwrap().path());
+    for path in files.filter(|path| path.extension().is_some_and(|extension| extension == "json")) {
+        let mut entry: Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+        entry["spooled_at"] = (entry["spooled_at"].as_i64().unwrap() - 25 * 60 * 60 * 1000).into();
+        std::fs::write(path, entry.to_string()).unwrap();
+    }
+}
+
 /// Sends the queue, and returns what the command reported.
 fn flush(rig: &Rig) -> String {
     let output = rig.pd(&["spool", "flush"]);
@@ -42,6 +60,12 @@ fn flush(rig: &Rig) -> String {
 fn firing_alerts(rig: &Rig, key: &str) -> String {
     let filter = r#"[.alerts[] | select(.status == "triggered") | .alert_key] | join(" ")"#;
     rig.ok(&["show", key, "--jq", filter]).trim().to_owned()
+}
+
+/// Returns the statuses of all incidents, oldest first.
+fn statuses(rig: &Rig) -> Vec<String> {
+    let incidents = rig.list("/incidents?date_range=all&wait_for_events=true", "incidents");
+    incidents.iter().map(|incident| incident["status"].as_str().unwrap().to_owned()).collect()
 }
 
 #[test]
@@ -118,9 +142,7 @@ fn trigger_that_overtakes_a_resolve_pages_once_and_stays_open() {
         }
 
         flush(&rig);
-        let incidents = rig.list("/incidents?date_range=all&wait_for_events=true", "incidents");
-        let statuses: Vec<_> = incidents.iter().map(|incident| &incident["status"]).collect();
-        assert_eq!(statuses, ["resolved", "triggered"], "{service}");
+        assert_eq!(statuses(&rig), ["resolved", "triggered"], "{service}");
     }
 }
 
@@ -135,7 +157,96 @@ fn resolve_that_waits_for_a_token_never_closes_an_alert_of_another_service() {
     assert!(rig.shell("PD_TOKEN=expired pd trigger again -k backup --no-background").status.success());
 
     flush(&rig);
-    let incidents = rig.list("/incidents?date_range=all&wait_for_events=true", "incidents");
-    let statuses: Vec<_> = incidents.iter().map(|incident| &incident["status"]).collect();
-    assert_eq!(statuses, ["triggered"]);
+    assert_eq!(statuses(&rig), ["triggered"]);
+}
+
+#[test]
+fn trigger_by_routing_key_pages_although_its_resolve_waits_for_a_token() {
+    for resolve in ["--event backup --service billing", "--event backup --service BILL", "backup"] {
+        let mut rig = start();
+        trigger(&rig, "billing", "backup");
+        rig.ok(&["ack", "backup"]);
+        rig.kill9();
+        assert_eq!(rig.shell(&format!("pd resolve {resolve} --no-background")).status.code(), Some(8));
+        rig.up();
+
+        let again = trigger_billing_without_token(&rig);
+        for _ in 0..2 {
+            assert!(rig.shell(&again).status.success());
+            assert_eq!(statuses(&rig), ["resolved", "triggered"], "{resolve}");
+        }
+        flush(&rig);
+        assert_eq!(statuses(&rig), ["resolved", "triggered"], "{resolve}");
+    }
+}
+
+#[test]
+fn trigger_pages_although_its_resolve_is_too_old_to_be_sent() {
+    for (resolve, destination) in [("backup", ""), ("--event backup", "--service default")] {
+        let mut rig = start();
+        trigger(&rig, "default", "backup");
+        rig.ok(&["ack", "backup"]);
+        rig.kill9();
+        assert_eq!(rig.shell(&format!("pd resolve {resolve} --no-background")).status.code(), Some(8));
+        rig.up();
+        make_queue_stale(&rig);
+
+        for _ in 0..2 {
+            let output = rig.shell(&format!("pd trigger again -k backup {destination} --no-background"));
+            assert!(String::from_utf8_lossy(&output.stderr).contains("older than a day"), "{output:?}");
+            assert_eq!(statuses(&rig), ["resolved", "triggered"], "{resolve}");
+        }
+    }
+}
+
+#[test]
+fn trigger_does_not_apply_an_ambiguous_resolve_to_its_own_service() {
+    let mut rig = start();
+    trigger(&rig, "default", "backup");
+    trigger(&rig, "billing", "backup");
+    assert_eq!(statuses(&rig), ["triggered", "triggered"]);
+    queue_resolve(&mut rig, "backup");
+
+    assert!(rig.shell(&trigger_billing_without_token(&rig)).status.success());
+    assert_eq!(statuses(&rig), ["resolved", "triggered"]);
+}
+
+#[test]
+fn trigger_does_not_apply_another_contexts_resolve_to_its_own_service() {
+    let mut rig = start();
+    trigger(&rig, "billing", "backup");
+    assert_eq!(statuses(&rig), ["triggered"]);
+    queue_resolve(&mut rig, "backup");
+
+    let output = rig.shell(&format!("PD_URL={} {}", rig.url(), trigger_billing_without_token(&rig)));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("is still queued"), "{output:?}");
+    assert_eq!(statuses(&rig), ["triggered"]);
+}
+
+#[test]
+fn concurrent_triggers_that_overtake_a_resolve_open_one_incident() {
+    let mut rig = start();
+    trigger(&rig, "billing", "backup");
+    rig.kill9();
+    let queued = rig.shell("pd resolve --event backup --service billing --no-background");
+    assert_eq!(queued.status.code(), Some(8));
+    rig.up();
+
+    // With a copy of the queue, the second trigger starts from the same state as if it ran at the same time.
+    let again = trigger_billing_without_token(&rig);
+    let both =
+        format!(r#"cp -r "$XDG_STATE_HOME" "$HOME/copy" && {again} && XDG_STATE_HOME="$HOME/copy" {again}"#);
+    assert!(rig.shell(&both).status.success());
+    assert_eq!(statuses(&rig), ["resolved", "triggered"]);
+}
+
+#[test]
+fn resolve_by_service_name_warns_of_the_services_other_routing_keys() {
+    let rig = start();
+    rig.ok(&["integration", "add", "billing", "events", "--name", "second"]);
+    for service in ["default", "billing"] {
+        let output = rig.pd(&["resolve", "--event", "backup", "--service", service]);
+        let warns = String::from_utf8_lossy(&output.stderr).contains("has several routing keys");
+        assert_eq!(warns, service == "billing", "{output:?}");
+    }
 }

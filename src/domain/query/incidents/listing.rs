@@ -1,11 +1,12 @@
 //! Filters and sorts incident lists.
 
 use std::cmp::Ordering;
+use std::ops::RangeInclusive;
 
 use pd_base::time::Timestamp;
 
 use crate::event::DedupKey;
-use crate::id::{IncidentNumber, PriorityId, ServiceId, UserId};
+use crate::id::{IncidentNumber, IntegrationId, PriorityId, ServiceId, UserId};
 use crate::incident::{Incident, Status};
 use crate::query::incidents::involvement::OwnIncidents;
 use crate::state::State;
@@ -143,6 +144,21 @@ impl HeldFilter {
             Self::Only => held,
         }
     }
+}
+
+/// Returns the integration whose alert with this key was open at some time in `period`, unless there are several.
+pub fn only_integration_with_alert(
+    state: &State,
+    key: &DedupKey,
+    period: &RangeInclusive<Timestamp>,
+) -> Option<IntegrationId> {
+    let alerts = state.incidents.values().flat_map(|incident| incident.alerts.iter());
+    let mut integrations = alerts
+        .filter(|alert| alert.dedup_key == *key && alert.created_at <= *period.end())
+        .filter(|alert| alert.resolved_at.is_none_or(|resolved_at| resolved_at >= *period.start()))
+        .map(|alert| alert.integration);
+    let first = integrations.next()?;
+    integrations.all(|other| other == first).then_some(first)
 }
 
 fn has_key(incident: &Incident, key: &DedupKey) -> bool {
