@@ -99,13 +99,9 @@ impl Problem {
         self.reached.get(usize::from(self.course == Course::Escalated)).copied()
     }
 
-    /// Returns the problem's incidents, including archived ones. There should be exactly one. Waits for the events
-    /// that have been sent, because a trigger that is processed after a responder's resolve opens another incident.
+    /// Returns the problem's incidents, including archived ones. There should be exactly one.
     pub(crate) fn incidents(&self, rig: &Rig) -> Vec<Value> {
-        rig.list(
-            &format!("/incidents?date_range=all&wait_for_events=true&incident_key={}", self.host()),
-            "incidents",
-        )
+        rig.list(&format!("/incidents?date_range=all&incident_key={}", self.host()), "incidents")
     }
 
     /// Plays what the alert source and the responders do during one tick.

@@ -116,6 +116,12 @@ impl Server {
     /// Waits until the server is idle. To the server, work that is in progress when the clock jumps looks like a
     /// stall of ten minutes.
     pub(crate) fn settle(&self) {
+        // The status is refreshed only once per second, so it may predate the latest events.
+        let are_events_processed = poll_gently(TIMEOUT, || {
+            self.rig.rest("GET", "/incidents?incident_key=none&wait_for_events=true", None)["incomplete"]
+                != true
+        });
+        assert!(are_events_processed, "the server did not process its events\n{}", self.rig.output());
         let mut idle_at = None;
         let is_idle = poll_gently(TIMEOUT, || {
             let previous = std::mem::replace(&mut idle_at, self.idle_positions());
