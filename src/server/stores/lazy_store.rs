@@ -20,7 +20,8 @@ use tokio_util::sync::CancellationToken;
 
 /// Maximum delay before the first retry. The delay doubles with each further retry, up to `RETRY_DELAY_MAX`.
 const RETRY_DELAY_INITIAL: Duration = Duration::from_millis(500);
-const RETRY_DELAY_MAX: Duration = Duration::from_secs(10);
+/// This is short because a server that started during an outage may sleep this long after the database is back.
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(3);
 
 /// Timeout for one attempt. It is needed because a cluster's nodes may accept connections and never respond.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(20);
@@ -180,5 +181,31 @@ impl Archive for LazyArchive {
 
     fn expire(&self, before: Timestamp, max: usize) -> BoxFuture<'_, Result<u64, Error>> {
         Box::pin(async move { self.store()?.expire(before, max).await })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use pd_base::clock::VirtualClock;
+    use pd_base::ids::SystemIds;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn store_opens_soon_after_a_long_outage() {
+        for minutes in 1..=50 {
+            let outage = Duration::from_secs(60 * minutes);
+            let clock: SharedClock = Arc::new(VirtualClock::new(Timestamp::from_millis(0)));
+            let (publish, state) = watch::channel(OpenState::Pending);
+            let attempt = || async {
+                let is_back = clock.monotonic() >= outage;
+                is_back.then_some(()).ok_or(OpenFailure { retry: true, reason: "down".to_owned() })
+            };
+            let seams = (Arc::clone(&clock), Arc::new(SystemIds) as SharedIds);
+            open_with_retries("test".to_owned(), publish, seams, CancellationToken::new(), attempt).await;
+
+            assert!(matches!(*state.borrow(), OpenState::Open(())));
+            assert!(clock.monotonic() < outage + Duration::from_secs(4), "after {minutes} minutes");
+        }
     }
 }
