@@ -107,6 +107,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         }
         return Ok(exit);
     }
+    let has_several_names = names.len() > 1;
     let numbers_may_be_keys = args.delivery.routing_key.is_some();
     let may_be_key = |name: &str| is_dedup_key(name) || (numbers_may_be_keys && !name.starts_with('#'));
     let (keys, others): (Vec<_>, Vec<_>) = names.into_iter().partition(|name| may_be_key(name));
@@ -142,25 +143,24 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
             unavailable_keys.push(name);
             continue;
         }
-        let lookup = if is_unreliable && may_be_key(&name) { only_if_open(lookup) } else { lookup };
-        match lookup {
-            Err(error) if error.is_unavailable() && may_be_key(&name) && may_use_events => {
-                session.out.warn(&format!(
-                    "`{}` cannot be queued without a routing key; use --event with --service instead",
-                    escape(&name)
-                ));
-                found.push((name, Err(error)));
-            }
-            // The unknown dedup key is probably a word from a note that was not quoted.
-            Err(error @ pd_client::Error::NotFound { .. })
-                if is_dedup_key(&name) && args.message.is_some() =>
-            {
-                let hint =
-                    "nothing was resolved; if that is part of the note, quote it: -m 'rolled back 2.4.1'";
-                return Err(CliError::not_found(error.to_string(), hint).into());
-            }
-            lookup => found.push((name, lookup)),
+        // The unknown dedup key is probably a word from a note that was not quoted.
+        if let Err(error @ pd_client::Error::NotFound { .. }) = &lookup
+            && is_dedup_key(&name)
+            && args.message.is_some()
+            && (!is_unreliable || has_several_names)
+        {
+            let hint = "nothing was resolved; if that is part of the note, quote it: -m 'rolled back 2.4.1'";
+            return Err(CliError::not_found(error.to_string(), hint).into());
         }
+        let lookup = if is_unreliable && may_be_key(&name) { only_if_open(lookup) } else { lookup };
+        if lookup.as_ref().is_err_and(pd_client::Error::is_unavailable) && may_be_key(&name) && may_use_events
+        {
+            session.out.warn(&format!(
+                "`{}` cannot be queued without a routing key; use --event with --service instead",
+                escape(&name)
+            ));
+        }
+        found.push((name, lookup));
     }
     warn_of_other_alerts(session, &client, &found, &args.delivery).await;
     change_status::change_all(session, &client, TargetStatus::Resolved, found, &mut result).await;

@@ -251,6 +251,16 @@ async fn resolve_during_a_backlog_does_not_claim_that_the_incident_is_missing() 
 }
 
 #[tokio::test]
+async fn unquoted_note_resolves_nothing_during_a_backlog() {
+    let fake = MockServer::start().await;
+    fake.set_backlogged(true);
+    let machine = Machine::with(&fake);
+    let result = machine.pd("resolve 11 -m rolled back").await;
+    assert!(result.code == 5 && result.stderr.contains("quote it"), "{result:?}");
+    assert_eq!(machine.pd("show 11 --jq .status").await.stdout, "acknowledged\n");
+}
+
+#[tokio::test]
 async fn lookups_during_a_backlog_warn_and_queued_resolves_wait() {
     let mut fake = MockServer::stopped();
     fake.change_incident(11, |incident| incident["alert_counts"]["all"] = 0.into());
