@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use pd_base::kind::EVENTS_V2;
 use pd_base::time::Timestamp;
-use pd_wire::event::{ServiceMatch, ServiceQuery};
+use pd_wire::event::{AlertQuery, LastTrigger, ServiceMatch, ServiceQuery};
 use pd_wire::rest::integration::Integration;
 use pd_wire::rest::reference::Linked;
 use pd_wire::rest::service::Service;
@@ -71,15 +71,25 @@ impl Destination {
         at: Timestamp,
         client: &Client,
     ) -> Result<bool, Error> {
-        let routing_key = match self {
-            Self::RoutingKey(key) => key.clone(),
-            Self::Service(name) => routing_key(client, name).await?,
-        };
+        let routing_key = self.routing_key(client).await?;
         let (dedup_key, at) = (Some(dedup_key.to_owned()), Some(at.to_iso_millis()));
         match_service(client, ServiceQuery { routing_key, service: None, dedup_key, at }).await
     }
 
-    /// Whether one of the other destinations has the same routing key, or that cannot be ruled out.
+    /// Returns when the alert with the dedup key was last triggered here, or `None` if it is not open.
+    pub(crate) async fn last_trigger(
+        &self,
+        dedup_key: &str,
+        client: &Client,
+    ) -> Result<Option<Timestamp>, Error> {
+        let query =
+            AlertQuery { routing_key: self.routing_key(client).await?, dedup_key: dedup_key.to_owned() };
+        let last: LastTrigger = client.call(&endpoints::GET_LAST_TRIGGER.send(query)).await?.json()?;
+        Ok(last.occurred_at.as_deref().and_then(Timestamp::parse))
+    }
+
+    /// Whether one of the other destinations has the same routing key, or that cannot be ruled out. This is the
+    /// cautious counterpart of [`Self::is_same_as`], for deciding not to resolve, and also works with older servers.
     pub(crate) async fn may_be_among(&self, others: &BTreeSet<Self>, client: &Client) -> Result<bool, Error> {
         if others.is_empty() {
             return Ok(false);
@@ -91,6 +101,13 @@ impl Destination {
             }
         }
         Ok(false)
+    }
+
+    async fn routing_key(&self, client: &Client) -> Result<String, Error> {
+        match self {
+            Self::RoutingKey(key) => Ok(key.clone()),
+            Self::Service(name) => routing_key(client, name).await,
+        }
     }
 
     async fn only_key(&self, client: &Client) -> Result<Option<String>, Error> {

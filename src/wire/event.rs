@@ -202,10 +202,24 @@ pub struct ServiceMatch {
     pub matches: bool,
 }
 
+/// Identifies an alert in the same way as its events do.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct AlertQuery {
+    pub routing_key: String,
+    pub dedup_key: String,
+}
+
+/// The response to an `AlertQuery`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct LastTrigger {
+    /// When the alert's latest trigger was accepted, or created if `pd trigger` sent it. Null if the alert is not open.
+    pub occurred_at: Option<String>,
+}
+
 /// The response to an event, which contains either its dedup key or the reasons why it was rejected.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct EventResponse {
-    /// `success`, `invalid event`, `unrecognized object`, `throttle exceeded` or `retry later`.
+    /// `success`, `invalid event`, `invalid request`, `unrecognized object`, `throttle exceeded` or `retry later`.
     pub status: String,
     pub message: String,
     /// Present only if the event was accepted.

@@ -21,7 +21,7 @@ use super::{Inbound, bad_request, parse_key};
 pub(super) async fn respond(Extract(inbound): Extract<Arc<Inbound>>, request: Request) -> Response {
     match compare(&inbound, request).await {
         Ok(matches) => Json(ServiceMatch { matches }).into_response(),
-        Err(reason) => inbound.intake().rejection_response(reason).await,
+        Err(reason) => inbound.intake().rejection_response(reason.for_query()).await,
     }
 }
 

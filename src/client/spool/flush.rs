@@ -7,8 +7,11 @@ use pd_wire::rest::incident::Incident;
 
 use super::lookup::{self, Outcome};
 use super::overtaking::{self, SkippedResolves};
-use super::{Entry, Error, Spool};
+use super::{Entry, Error, Spool, SpooledEvent};
 use crate::Client;
+
+/// How long the queued events may be held up by checking whether their resolves are still current.
+const CHECK_TIME_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Default)]
 pub struct FlushResult {
@@ -72,7 +75,9 @@ pub async fn flush(
         unknown_destinations: BTreeSet::new(),
         result: FlushResult::default(),
     };
-    for file in spool.unsent()? {
+    let mut files = spool.unsent()?;
+    flush.record_later_triggers(&mut files).await?;
+    for file in files {
         match file.entry {
             Ok(entry) => flush.process(&file.id, &entry).await?,
             Err(reason) => {
@@ -97,6 +102,36 @@ struct Flush<'a> {
 }
 
 impl Flush<'_> {
+    /// Marks the resolves that a trigger from elsewhere has overtaken. This comes before any event is sent, because
+    /// the server only reports an alert's latest trigger, which a queued one would replace.
+    async fn record_later_triggers(&mut self, files: &mut [SpooledEvent]) -> Result<(), Error> {
+        let clock = self.client.clock();
+        let deadline = clock.monotonic() + CHECK_TIME_MAX;
+        for file in files {
+            let Ok(entry) = &mut file.entry else { continue };
+            let is_due = entry.is_for(&self.urls) && (self.include_stale || !entry.is_stale(clock.now()));
+            if !is_due || entry.event["event_action"] != "resolve" || clock.monotonic() > deadline {
+                continue;
+            }
+            match overtaking::find_later_triggers(self.client, entry).await {
+                Ok(destinations) if destinations.is_empty() => {}
+                Ok(destinations) => {
+                    entry.overtaken_by.extend(destinations);
+                    self.spool.update(&file.id, entry)?;
+                }
+                Err(error @ crate::Error::Unreachable { .. }) => {
+                    self.result.error = Some(error);
+                    break;
+                }
+                // The server may still accept events, and the check must never hold back a trigger.
+                Err(error) if error.is_unavailable() => break,
+                // The server is older than 0.5.0, or the routing key is unknown or cannot be looked up.
+                Err(_) => {}
+            }
+        }
+        Ok(())
+    }
+
     async fn process(&mut self, id: &str, entry: &Entry) -> Result<(), Error> {
         let is_destination_unknown =
             entry.destination().is_some_and(|destination| self.unknown_destinations.contains(destination));

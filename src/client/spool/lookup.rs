@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use pd_base::time::Timestamp;
 use pd_wire::event::CLOCK_SKEW_MAX;
-use pd_wire::rest::alert::{AlertStatus, AlertUpdate};
+use pd_wire::rest::alert::{Alert, AlertStatus, AlertUpdate};
 use pd_wire::rest::envelope::One;
 use pd_wire::rest::incident::{Incident, IncidentStatus, IncidentUpdate};
 use pd_wire::{endpoints, param};
@@ -118,13 +118,17 @@ fn was_created_by(created_at: &str, at: Timestamp) -> bool {
     Timestamp::parse(created_at).is_some_and(|created_at| created_at <= at)
 }
 
+fn was_last_triggered_by(alert: &Alert, at: Timestamp) -> bool {
+    was_created_by(alert.last_event_at.as_deref().unwrap_or(&alert.created_at), at)
+}
+
 fn was_resolved_by(incident: &Incident, at: Timestamp) -> bool {
     let resolved_at = incident.resolved_at.as_deref().and_then(Timestamp::parse);
     resolved_at.is_some_and(|resolved_at| resolved_at < at.minus(CLOCK_SKEW_MAX))
 }
 
 /// Resolves only the alert with this key, because others may have joined the incident since the resolve was queued.
-/// Returns `false` if that alert is not firing.
+/// Returns `false` if that alert is not firing, or has been triggered again.
 async fn resolve_alert(
     client: &Client,
     incident: &Incident,
@@ -140,7 +144,7 @@ async fn resolve_alert(
     }
     let request = endpoints::LIST_ALERTS.call_at(id).with(param::ALERT_KEY, key);
     let firing = client.all(&request.with(param::STATUSES, "triggered")).await?;
-    let Some(alert) = firing.iter().find(|alert| was_created_by(&alert.created_at, queued_at)) else {
+    let Some(alert) = firing.iter().find(|alert| was_last_triggered_by(alert, queued_at)) else {
         return Ok(false);
     };
     let update = AlertUpdate { status: Some(AlertStatus::Resolved), ..AlertUpdate::default() };

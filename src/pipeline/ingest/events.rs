@@ -65,6 +65,16 @@ impl RejectReason {
         InvalidEvent::new(status, EventResponse::invalid(vec![error.into()])).into()
     }
 
+    /// Rewords the rejection for a request that asks about events instead of sending one.
+    #[must_use]
+    pub fn for_query(mut self) -> Self {
+        if let Self::Invalid(invalid) = &mut self {
+            invalid.response.status = "invalid request".to_owned();
+            invalid.response.message = "Request is invalid".to_owned();
+        }
+        self
+    }
+
     /// Creates a temporary rejection, after which the client should retry.
     pub fn unavailable(error: impl Into<String>) -> Self {
         IngestError::Store(error.into()).into()

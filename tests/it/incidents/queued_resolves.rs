@@ -95,6 +95,46 @@ fn queued_resolve_leaves_an_alert_that_another_service_triggered_later() {
 }
 
 #[test]
+fn queued_resolve_leaves_an_alert_that_another_machine_triggered_again() {
+    for (service, commands) in [
+        ("default", "pd resolve backup"),
+        ("default", "pd resolve --event backup"),
+        ("default", "pd trigger earlier -k backup --no-background || pd resolve --event backup"),
+        ("billing", "pd resolve backup"),
+        ("billing", "pd resolve --event backup --service billing"),
+        ("billing", "pd trigger earlier -k backup --service billing --no-background || pd resolve backup"),
+    ] {
+        let mut rig = start();
+        trigger(&rig, service, "backup");
+        rig.kill9();
+        assert_eq!(rig.shell(&format!("{commands} --no-background")).status.code(), Some(8));
+        rig.up();
+        rig.advance_clock(Duration::from_secs(2));
+        trigger(&rig, service, "backup");
+
+        flush(&rig);
+        assert_eq!(statuses(&rig), ["triggered"], "{service}: {commands}");
+    }
+}
+
+#[test]
+fn queued_resolve_closes_an_alert_whose_earlier_trigger_arrived_late() {
+    let mut rig = start();
+    rig.kill9();
+    let earlier = r#"XDG_STATE_HOME="$HOME/elsewhere" pd"#;
+    let queued = rig.shell(&format!(
+        "{earlier} trigger full -k backup --no-background || pd resolve --event backup --no-background"
+    ));
+    assert_eq!(queued.status.code(), Some(8));
+    rig.up();
+    rig.advance_clock(Duration::from_secs(2));
+    assert!(rig.shell(&format!("{earlier} spool flush")).status.success());
+
+    flush(&rig);
+    assert_eq!(statuses(&rig), ["resolved"]);
+}
+
+#[test]
 fn queued_resolve_leaves_another_teams_alert_and_says_so() {
     let mut rig = start();
     let setup = rig.shell(
