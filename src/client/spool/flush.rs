@@ -1,6 +1,6 @@
 //! Sends spooled events, in order.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use pd_wire::rest::incident::Incident;
@@ -9,9 +9,6 @@ use super::lookup::{self, Outcome};
 use super::overtaking::{self, SkippedResolves};
 use super::{Entry, Error, Spool, SpooledEvent};
 use crate::Client;
-
-/// How long the queued events may be held up by checking whether their resolves are still current.
-const CHECK_TIME_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Default)]
 pub struct FlushResult {
@@ -73,13 +70,13 @@ pub async fn flush(
         include_stale,
         urls: client.target().url_strings(),
         unknown_destinations: BTreeSet::new(),
+        can_check: true,
         result: FlushResult::default(),
     };
-    let mut files = spool.unsent()?;
-    flush.record_later_triggers(&mut files).await?;
-    for file in files {
+    let mut files = VecDeque::from(spool.unsent()?);
+    while let Some(file) = files.pop_front() {
         match file.entry {
-            Ok(entry) => flush.process(&file.id, &entry).await?,
+            Ok(entry) => flush.process(&file.id, entry, files.make_contiguous()).await?,
             Err(reason) => {
                 spool.reject(&file.id, None, &reason)?;
                 flush.result.rejected.push((file.id, reason));
@@ -98,58 +95,74 @@ struct Flush<'a> {
     urls: Vec<String>,
     /// The destinations that the server does not know. Retrying one event per destination is enough to find out.
     unknown_destinations: BTreeSet<String>,
+    /// Whether the server still answers questions about an alert's latest trigger.
+    can_check: bool,
     result: FlushResult,
 }
 
 impl Flush<'_> {
-    /// Marks the resolves that a trigger from elsewhere has overtaken. This comes before any event is sent, because
-    /// the server only reports an alert's latest trigger, which a queued one would replace.
-    async fn record_later_triggers(&mut self, files: &mut [SpooledEvent]) -> Result<(), Error> {
-        let clock = self.client.clock();
-        let deadline = clock.monotonic() + CHECK_TIME_MAX;
-        for file in files {
-            let Ok(entry) = &mut file.entry else { continue };
-            let is_due = entry.is_for(&self.urls) && (self.include_stale || !entry.is_stale(clock.now()));
-            if !is_due || entry.event["event_action"] != "resolve" || clock.monotonic() > deadline {
-                continue;
-            }
-            match overtaking::find_later_triggers(self.client, entry).await {
-                Ok(destinations) if destinations.is_empty() => {}
-                Ok(destinations) => {
-                    entry.overtaken_by.extend(destinations);
-                    self.spool.update(&file.id, entry)?;
-                }
-                Err(error @ crate::Error::Unreachable { .. }) => {
-                    self.result.error = Some(error);
-                    break;
-                }
-                // The server may still accept events, and the check must never hold back a trigger.
-                Err(error) if error.is_unavailable() => break,
-                // The server is older than 0.5.0, or the routing key is unknown or cannot be looked up.
-                Err(_) => {}
-            }
-        }
-        Ok(())
-    }
-
-    async fn process(&mut self, id: &str, entry: &Entry) -> Result<(), Error> {
+    async fn process(&mut self, id: &str, mut entry: Entry, later: &mut [SpooledEvent]) -> Result<(), Error> {
         let is_destination_unknown =
             entry.destination().is_some_and(|destination| self.unknown_destinations.contains(destination));
         if !entry.is_for(&self.urls) {
             self.result.other_servers += 1;
-            self.result.skipped_resolves.add_for_other_url(id, entry);
+            self.result.skipped_resolves.add_for_other_url(id, &entry);
         } else if entry.is_stale(self.client.clock().now()) && !self.include_stale {
             self.result.stale += usize::from(entry.rejected.is_none());
-            self.result.skipped_resolves.add(id, entry);
+            self.result.skipped_resolves.add(id, &entry);
         } else if self.result.error.is_some() {
             self.result.remaining += 1;
         } else if entry.is_retried && is_destination_unknown {
             self.result.retried_later += 1;
-            self.result.skipped_resolves.add(id, entry);
+            self.result.skipped_resolves.add(id, &entry);
+        } else if let Some(error) = self.mark_overtaken_resolves(id, &mut entry, later).await? {
+            self.stop(error);
         } else {
-            self.send(id, entry).await?;
+            self.send(id, &entry).await?;
         }
         Ok(())
+    }
+
+    /// Marks the resolves with `next`'s dedup key that a trigger from another machine or URL has overtaken. A queued
+    /// trigger is preceded by this check too, because the server only reports the latest one.
+    ///
+    /// Returns the error if the server is unreachable.
+    async fn mark_overtaken_resolves(
+        &mut self,
+        id: &str,
+        next: &mut Entry,
+        later: &mut [SpooledEvent],
+    ) -> Result<Option<crate::Error>, Error> {
+        let Some(key) = next.event["dedup_key"].as_str().map(str::to_owned) else { return Ok(None) };
+        let destinations = next.possible_destinations();
+        let later = later.iter_mut().filter_map(|file| Some((file.id.as_str(), file.entry.as_mut().ok()?)));
+        let mut resolves: Vec<_> = std::iter::once((id, next))
+            .chain(later)
+            .filter(|(_, entry)| entry.event["dedup_key"] == *key && entry.event["event_action"] == "resolve")
+            .filter(|(_, resolve)| resolve.is_for(&self.urls))
+            .collect();
+        if resolves.is_empty() || !self.can_check {
+            return Ok(None);
+        }
+        for destination in destinations {
+            match destination.last_trigger(&key, self.client).await {
+                Ok(Some(triggered_at)) => {
+                    for (id, resolve) in &mut resolves {
+                        if resolve.spooled_at < triggered_at
+                            && resolve.overtaken_by.insert(destination.clone())
+                        {
+                            self.spool.update(id, resolve)?;
+                        }
+                    }
+                }
+                Err(error @ crate::Error::Unreachable { .. }) => return Ok(Some(error)),
+                // The server may still accept events, and the check must never hold back a trigger.
+                Err(error) if error.is_unavailable() => self.can_check = false,
+                // The alert is not open, the server is older than 0.5.0, or the routing key cannot be used.
+                Ok(None) | Err(_) => {}
+            }
+        }
+        Ok(None)
     }
 
     async fn send(&mut self, id: &str, entry: &Entry) -> Result<(), Error> {

@@ -95,6 +95,12 @@ impl Entry {
         self.event.get(SERVICE_FIELD).is_some() || self.pending_lookup.is_some()
     }
 
+    /// Returns where the event is addressed to, and where the queued trigger that a lookup follows is.
+    fn possible_destinations(&self) -> Vec<Destination> {
+        let queued_trigger = self.pending_lookup.as_ref().and_then(|lookup| lookup.queued_trigger.clone());
+        Destination::of(&self.event).into_iter().chain(queued_trigger).collect()
+    }
+
     /// Returns the routing key, service name or heartbeat key that the event is addressed to.
     fn destination(&self) -> Option<&str> {
         ["heartbeat", SERVICE_FIELD, "routing_key"].into_iter().find_map(|field| self.event[field].as_str())

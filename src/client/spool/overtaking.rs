@@ -155,23 +155,6 @@ async fn is_due_at(
     }
 }
 
-/// Returns the destinations at which this resolve's alert has been triggered since it was queued. The spool has not
-/// seen such a trigger if it came from another machine or through another URL.
-pub(super) async fn find_later_triggers(
-    client: &Client,
-    resolve: &Entry,
-) -> Result<Vec<Destination>, crate::Error> {
-    let key = resolve.event["dedup_key"].as_str().unwrap_or_default();
-    let queued_trigger = resolve.pending_lookup.as_ref().and_then(|lookup| lookup.queued_trigger.clone());
-    let mut triggered = Vec::new();
-    for destination in [Destination::of(&resolve.event), queued_trigger].into_iter().flatten() {
-        if destination.last_trigger(key, client).await?.is_some_and(|at| at > resolve.spooled_at) {
-            triggered.push(destination);
-        }
-    }
-    Ok(triggered)
-}
-
 /// Whether a trigger that overtook this resolve may be for the same alert.
 pub(super) async fn is_outdated(client: &Client, resolve: &Entry) -> Result<bool, crate::Error> {
     let Some(destination) = Destination::of(&resolve.event) else { return Ok(false) };
@@ -179,6 +162,6 @@ pub(super) async fn is_outdated(client: &Client, resolve: &Entry) -> Result<bool
 }
 
 pub(super) fn set_aside(spool: &Spool, id: &str, resolve: &Entry) -> Result<(), Error> {
-    let reason = "the alert was triggered again before this resolve could be sent";
+    let reason = "the alert was triggered again, so this resolve is not retried";
     spool.reject(id, Some(&Entry { is_retried: false, ..resolve.clone() }), reason)
 }

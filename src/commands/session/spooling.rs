@@ -90,7 +90,7 @@ impl Session {
         for key in dedup_keys {
             let key = escape(key);
             self.out.warn(&format!(
-                "a queued resolve for {key} will not be sent, because it was triggered again"
+                "a queued resolve for {key} will not be retried, because it was triggered again"
             ));
         }
     }

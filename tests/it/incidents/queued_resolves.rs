@@ -100,6 +100,11 @@ fn queued_resolve_leaves_an_alert_that_another_machine_triggered_again() {
         ("default", "pd resolve backup"),
         ("default", "pd resolve --event backup"),
         ("default", "pd trigger earlier -k backup --no-background || pd resolve --event backup"),
+        (
+            "default",
+            "pd resolve --event backup --no-background || pd trigger earlier -k backup --no-background \
+             || pd resolve --event backup",
+        ),
         ("billing", "pd resolve backup"),
         ("billing", "pd resolve --event backup --service billing"),
         ("billing", "pd trigger earlier -k backup --service billing --no-background || pd resolve backup"),
