@@ -2,8 +2,6 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
-use std::io::Write as _;
-use std::net::TcpStream;
 use std::time::Duration;
 
 use crate::mocks::smtp;
@@ -62,7 +60,6 @@ impl Office {
         let url = office.rig.url();
         let relay = office.relay.config();
         office.rig.configure(&format!("public_url = '{url}'\n{config}\n{relay}\n{local}"));
-        reserve_port(&office.rig.context().address).unwrap();
         office.rig.restart();
         office
     }
@@ -218,14 +215,4 @@ pub fn signed_in(office: &Office, name: &str) -> Browser {
     let page = browser.open(office.run(&format!("pd user login {name} --jq .url")).trim());
     browser.press(&page, "Sign in", &[]).shows(200, &["Page someone"]);
     browser
-}
-
-/// Keeps other tests from taking a server's port while it restarts. The server closes this connection first, which
-/// leaves the port in `TIME_WAIT`. The kernel then grants it only to a program that asks for it by number.
-fn reserve_port(address: &str) -> std::io::Result<()> {
-    let mut connection = TcpStream::connect(address)?;
-    connection.set_read_timeout(Some(Duration::from_mins(1)))?;
-    let request = format!("GET /health HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n\r\n");
-    connection.write_all(request.as_bytes())?;
-    std::io::copy(&mut connection, &mut std::io::sink()).map(drop)
 }

@@ -20,7 +20,7 @@ pub mod smtp;
 pub mod system;
 mod topology;
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Output};
@@ -30,6 +30,7 @@ use std::time::Duration;
 use pd_base::clock::{Clock as _, SystemClock};
 use serde_json::Value;
 use tempfile::TempDir;
+use tokio::net::TcpSocket;
 
 use http::{Connection, Response};
 use power::{SyncTracker, Unsynced};
@@ -59,6 +60,8 @@ pub struct Rig {
     host: Option<Host>,
     /// The listen address, or `None` for any free port.
     address: Option<String>,
+    /// Keeps other tests from taking `address` while the server is down.
+    reserved_port: Option<TcpSocket>,
     /// Path of the server's binary.
     program: String,
     power: Option<SyncTracker>,
@@ -124,6 +127,7 @@ impl Rig {
             terminal: false,
             host: None,
             address: None,
+            reserved_port: None,
             program: crate::program(),
             power: None,
             server: None,
@@ -149,6 +153,17 @@ impl Rig {
         if self.pair.is_none() {
             self.address = Some(self.context.address.clone());
         }
+    }
+
+    /// Binds the address of a server that has just exited, without listening. Connections are still refused, but the
+    /// kernel no longer offers the port to a program that asks for any free one.
+    fn reserve_port(&mut self) {
+        let Some(address) = self.address.as_ref().filter(|_| self.reserved_port.is_none()) else { return };
+        let address: SocketAddr = address.parse().unwrap();
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.set_reuseaddr(true).unwrap();
+        socket.bind(address).unwrap_or_else(|error| panic!("cannot reserve {address}: {error}"));
+        self.reserved_port = Some(socket);
     }
 
     /// Replaces the configuration. Takes effect at the next start.
@@ -199,6 +214,10 @@ impl Rig {
         let mut command = self.serve_command(&self.data);
         if let Some(power) = &self.power {
             command.envs(power.env());
+        }
+        // Only Linux lets the server listen on a port that is still reserved.
+        if !cfg!(target_os = "linux") {
+            self.reserved_port = None;
         }
         self.server = Some(Server::start(command, self.terminal));
         if let Some(power) = &self.power {
@@ -485,6 +504,7 @@ impl Rig {
     pub fn kill9(&mut self) {
         drop(self.take_second_server());
         self.server.take().expect("a server is up").kill();
+        self.reserve_port();
     }
 
     /// Waits for the server to exit on its own. Returns `None` if it is still running after `limit`.
@@ -497,7 +517,9 @@ impl Rig {
         if let Some(second) = self.take_second_server() {
             second.term(STOP_TIMEOUT);
         }
-        self.server.take().expect("a server is up").term(STOP_TIMEOUT)
+        let code = self.server.take().expect("a server is up").term(STOP_TIMEOUT);
+        self.reserve_port();
+        code
     }
 
     /// Sends the server a signal without waiting.
