@@ -82,10 +82,24 @@ impl Destination {
         dedup_key: &str,
         client: &Client,
     ) -> Result<Option<Timestamp>, Error> {
+        Ok(self.trigger_times(dedup_key, client).await?.occurred_at.as_deref().and_then(Timestamp::parse))
+    }
+
+    /// Whether the alert with the dedup key has been open here ever since that time.
+    pub(crate) async fn has_alert_open_since(
+        &self,
+        dedup_key: &str,
+        at: Timestamp,
+        client: &Client,
+    ) -> Result<bool, Error> {
+        let opened_at = self.trigger_times(dedup_key, client).await?.opened_at;
+        Ok(opened_at.as_deref().and_then(Timestamp::parse).is_some_and(|opened_at| opened_at <= at))
+    }
+
+    async fn trigger_times(&self, dedup_key: &str, client: &Client) -> Result<LastTrigger, Error> {
         let query =
             AlertQuery { routing_key: self.routing_key(client).await?, dedup_key: dedup_key.to_owned() };
-        let last: LastTrigger = client.call(&endpoints::GET_LAST_TRIGGER.send(query)).await?.json()?;
-        Ok(last.occurred_at.as_deref().and_then(Timestamp::parse))
+        client.call(&endpoints::GET_LAST_TRIGGER.send(query)).await?.json()
     }
 
     /// Whether one of the other destinations has the same routing key, or that cannot be ruled out. This is the

@@ -210,10 +210,12 @@ pub struct AlertQuery {
 }
 
 /// The response to an `AlertQuery`.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct LastTrigger {
     /// When the alert's latest trigger was accepted, or created if `pd trigger` sent it. Null if the alert is not open.
     pub occurred_at: Option<String>,
+    /// When the alert's first trigger was accepted. Null if the alert is not open.
+    pub opened_at: Option<String>,
 }
 
 /// The response to an event, which contains either its dedup key or the reasons why it was rejected.

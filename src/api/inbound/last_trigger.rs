@@ -22,12 +22,12 @@ const READ_TIMEOUT: Duration = Duration::from_millis(500);
 
 pub(super) async fn respond(Extract(inbound): Extract<Arc<Inbound>>, request: Request) -> Response {
     match find(&inbound, request).await {
-        Ok(at) => Json(LastTrigger { occurred_at: at.map(Timestamp::to_iso_millis) }).into_response(),
+        Ok(last) => Json(last).into_response(),
         Err(reason) => inbound.intake().rejection_response(reason.for_query()).await,
     }
 }
 
-async fn find(inbound: &Inbound, request: Request) -> Result<Option<Timestamp>, RejectReason> {
+async fn find(inbound: &Inbound, request: Request) -> Result<LastTrigger, RejectReason> {
     let intake = inbound.intake();
     let (head, body) = request.into_parts();
     let (bytes, _permit) = intake.receive(None, &head.headers, body).await?;
@@ -37,10 +37,16 @@ async fn find(inbound: &Inbound, request: Request) -> Result<Option<Timestamp>, 
     let decided = within(&*inbound.deps.clock, READ_TIMEOUT, intake.decided_state()).await.flatten();
     let state = decided.unwrap_or_else(|| intake.state());
     let position = state.open_alert(integration.id, &DedupKey::new(query.dedup_key));
-    let Some((_, alert)) = position.and_then(|position| state.alert(position)) else { return Ok(None) };
+    let Some((_, alert)) = position.and_then(|position| state.alert(position)) else {
+        return Ok(LastTrigger::default());
+    };
     // A trigger that was queued, or sent to a frozen server, is accepted long after it occurred.
     let created_at = creation_time(inbound, alert).await;
-    Ok(Some(created_at.map_or(alert.latest_at, |created_at| created_at.min(alert.latest_at))))
+    let occurred_at = created_at.map_or(alert.latest_at, |created_at| created_at.min(alert.latest_at));
+    Ok(LastTrigger {
+        occurred_at: Some(occurred_at.to_iso_millis()),
+        opened_at: Some(alert.created_at.to_iso_millis()),
+    })
 }
 
 /// Returns when `pd trigger` created the alert's latest trigger. The `timestamp` of other sources cannot be used,

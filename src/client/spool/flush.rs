@@ -40,6 +40,10 @@ pub struct FlushResult {
 }
 
 impl FlushResult {
+    fn new(rejected: Vec<SpooledEvent>, client: &Client) -> Self {
+        Self { skipped_resolves: SkippedResolves::from_rejected(rejected, client), ..Self::default() }
+    }
+
     /// Whether a new event can be sent directly without overtaking a spooled event.
     pub fn can_send(&self) -> bool {
         self.error.is_none() && !self.busy
@@ -58,8 +62,11 @@ pub async fn flush(
     include_stale: bool,
     lock_timeout: Duration,
 ) -> Result<FlushResult, Error> {
-    if spool.waiting()?.is_empty() && spool.retried()?.is_empty() {
-        return Ok(FlushResult::default());
+    if spool.waiting()?.is_empty() {
+        let rejected = spool.rejected()?;
+        if !rejected.iter().any(SpooledEvent::is_retried) {
+            return Ok(FlushResult::new(rejected, client));
+        }
     }
     let Some(_lock) = spool.lock_sending(lock_timeout, &**client.clock()).await? else {
         return Ok(FlushResult { busy: true, ..FlushResult::default() });
@@ -71,7 +78,7 @@ pub async fn flush(
         urls: client.target().url_strings(),
         unknown_destinations: BTreeSet::new(),
         can_check: true,
-        result: FlushResult::default(),
+        result: FlushResult::new(spool.rejected()?, client),
     };
     let mut files = VecDeque::from(spool.unsent()?);
     while let Some(file) = files.pop_front() {
@@ -138,7 +145,7 @@ impl Flush<'_> {
         let later = later.iter_mut().filter_map(|file| Some((file.id.as_str(), file.entry.as_mut().ok()?)));
         let mut resolves: Vec<_> = std::iter::once((id, next))
             .chain(later)
-            .filter(|(_, entry)| entry.event["dedup_key"] == *key && entry.event["event_action"] == "resolve")
+            .filter(|(_, entry)| entry.event["dedup_key"] == *key && entry.is_resolve())
             .filter(|(_, resolve)| resolve.is_for(&self.urls))
             .collect();
         if resolves.is_empty() || !self.can_check {
@@ -185,8 +192,13 @@ impl Flush<'_> {
         delivery: Result<Delivery, crate::Error>,
     ) -> Result<(), Error> {
         match delivery {
-            Ok(Delivery::Accepted(Outcome::LeftOpen { reason })) => self.reject(id, entry, reason, false)?,
-            Ok(Delivery::Accepted(outcome)) => {
+            Ok(Delivery::Finished(Outcome::LeftOpen { reason })) => self.reject(id, entry, reason, false)?,
+            Ok(Delivery::Finished(Outcome::Outdated)) => {
+                overtaking::set_aside(self.spool, id, entry)?;
+                self.result.skipped_resolves.add_outdated(id, entry);
+                self.result.outdated.extend(entry.event["dedup_key"].as_str().map(str::to_owned));
+            }
+            Ok(Delivery::Finished(outcome)) => {
                 if let Outcome::Resolved(incident) = outcome {
                     self.result.resolved_by_lookup.push(*incident);
                 }
@@ -195,14 +207,8 @@ impl Flush<'_> {
                 self.spool.remove(id)?;
                 self.result.sent += 1;
             }
-            Ok(Delivery::Outdated) => {
-                overtaking::set_aside(self.spool, id, entry)?;
-                self.result.outdated.extend(entry.event["dedup_key"].as_str().map(str::to_owned));
-            }
             // Otherwise, a later command would resolve the alert with another user's token.
-            Ok(Delivery::LookupFailed(error)) | Err(error)
-                if error.is_denied() && entry.event["event_action"] == "resolve" =>
-            {
+            Ok(Delivery::LookupFailed(error)) | Err(error) if error.is_denied() && entry.is_resolve() => {
                 self.reject(id, entry, error.to_string(), false)?;
             }
             Ok(Delivery::LookupFailed(error @ crate::Error::NotFound { .. })) => {
@@ -255,9 +261,7 @@ impl Flush<'_> {
 }
 
 enum Delivery {
-    Accepted(Outcome),
-    /// The event is a resolve, and was not sent because its alert was triggered again.
-    Outdated,
+    Finished(Outcome),
     /// The server accepted a resolve for any service, but it has only reached one routing key so far.
     LookupFailed(crate::Error),
 }
@@ -271,7 +275,7 @@ async fn deliver(
     let is_outdated = overtaking::is_outdated(client, entry).await?;
     // A lookup may still find the alert on a service that has had no new trigger.
     if is_outdated && entry.pending_lookup.is_none() {
-        return Ok(Delivery::Outdated);
+        return Ok(Delivery::Finished(Outcome::Outdated));
     }
     // The second part of the file's ID is the event ID.
     let event_id = id.split_once('-').map_or(id, |(_, id)| id);
@@ -280,10 +284,11 @@ async fn deliver(
         skipped.send_ahead(client, event_id, &entry.event).await?;
     }
     let Some(pending) = &entry.pending_lookup else {
-        return Ok(Delivery::Accepted(Outcome::Done));
+        return Ok(Delivery::Finished(Outcome::Done));
     };
     Ok(match lookup::resolve_on_any_service(client, event_id, entry, pending).await {
-        Ok(outcome) => Delivery::Accepted(outcome),
+        Ok(Outcome::Done) if is_outdated => Delivery::Finished(Outcome::Outdated),
+        Ok(outcome) => Delivery::Finished(outcome),
         Err(error) => Delivery::LookupFailed(error),
     })
 }

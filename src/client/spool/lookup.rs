@@ -25,12 +25,14 @@ pub struct PendingLookup {
     pub is_event_sent: bool,
 }
 
-/// What the lookup has added to sending the event.
+/// How the delivery of an event ended, including its lookup if it has one.
 pub(super) enum Outcome {
     /// There is nothing to report.
     Done,
     /// It has resolved an alert of this incident.
     Resolved(Box<Incident>),
+    /// The alert stays open, because it was triggered again after the resolve.
+    Outdated,
     /// An open incident has the dedup key, but may not be the one that was meant.
     LeftOpen { reason: String },
 }
@@ -66,7 +68,7 @@ pub(super) async fn resolve_on_any_service(
     }
     if let Some(destination) = queued_trigger {
         if destination.may_be_among(&entry.overtaken_by, client).await? {
-            return Ok(Outcome::Done);
+            return Ok(Outcome::Outdated);
         }
         let mut event = json!({"event_action": "resolve", "dedup_key": key});
         destination.clone().set_on(&mut event);
@@ -81,8 +83,7 @@ pub(super) async fn resolve_on_any_service(
     if client.belongs_to_other_team(incident).await? {
         return Ok(left_open(&incidents, "the incident belongs to another team"));
     }
-    let has_resolved = resolve_alert(client, incident, key, entry.spooled_at).await?;
-    Ok(if has_resolved { Outcome::Resolved(Box::new(incident.clone().into_inner())) } else { Outcome::Done })
+    resolve_alert(client, incident.clone().into_inner(), key, entry.spooled_at).await
 }
 
 /// Whether a trigger that overtook the resolve may have reached the incident.
@@ -128,27 +129,26 @@ fn was_resolved_by(incident: &Incident, at: Timestamp) -> bool {
 }
 
 /// Resolves only the alert with this key, because others may have joined the incident since the resolve was queued.
-/// Returns `false` if that alert is not firing, or has been triggered again.
 async fn resolve_alert(
     client: &Client,
-    incident: &Incident,
+    incident: Incident,
     key: &str,
     queued_at: Timestamp,
-) -> Result<bool, Error> {
+) -> Result<Outcome, Error> {
     let id = &incident.head.id;
     // An incident that was created through the REST API has a key but no alerts.
     if incident.alert_counts.all == 0 {
         let fields = IncidentUpdate { status: Some(IncidentStatus::Resolved), ..IncidentUpdate::default() };
         client.change_incidents(&[incidents::update_of(id, fields)]).await?;
-        return Ok(true);
+        return Ok(Outcome::Resolved(Box::new(incident)));
     }
     let request = endpoints::LIST_ALERTS.call_at(id).with(param::ALERT_KEY, key);
     let firing = client.all(&request.with(param::STATUSES, "triggered")).await?;
     let Some(alert) = firing.iter().find(|alert| was_last_triggered_by(alert, queued_at)) else {
-        return Ok(false);
+        return Ok(if firing.is_empty() { Outcome::Done } else { Outcome::Outdated });
     };
     let update = AlertUpdate { status: Some(AlertStatus::Resolved), ..AlertUpdate::default() };
     let request = endpoints::UPDATE_ALERT.send_to((id.as_str(), alert.head.id.as_str()), One(update));
     client.call(&request.with_key(client.fresh_key())).await?;
-    Ok(true)
+    Ok(Outcome::Resolved(Box::new(incident)))
 }

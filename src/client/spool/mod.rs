@@ -68,6 +68,9 @@ pub struct Entry {
     /// or heartbeat may only have been started on the wrong data.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_retried: bool,
+    /// Whether the event is a resolve that was set aside because its alert was triggered again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_outdated: bool,
     /// For a resolve, the destinations of the triggers with its dedup key that were sent ahead of it.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub overtaken_by: BTreeSet<Destination>,
@@ -88,6 +91,10 @@ impl Entry {
         // Both spellings are common on the server's own machine, and their events must stay in one order.
         let normalize = |url: &String| url.replacen("://localhost:", "://127.0.0.1:", 1);
         self.urls.iter().any(|own| urls.iter().any(|url| normalize(url) == normalize(own)))
+    }
+
+    fn is_resolve(&self) -> bool {
+        self.event["event_action"] == "resolve"
     }
 
     /// Whether a service or an incident has to be looked up to send the event.
@@ -113,6 +120,12 @@ pub struct SpooledEvent {
     pub id: String,
     /// The event, or why the file cannot be read.
     pub entry: Result<Entry, String>,
+}
+
+impl SpooledEvent {
+    fn is_retried(&self) -> bool {
+        self.entry.as_ref().is_ok_and(|entry| entry.is_retried)
+    }
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -163,7 +176,7 @@ impl Spool {
     /// Returns the rejected events that are retried, in order.
     fn retried(&self) -> Result<Vec<SpooledEvent>, Error> {
         let mut events = self.rejected()?;
-        events.retain(|file| file.entry.as_ref().is_ok_and(|entry| entry.is_retried));
+        events.retain(SpooledEvent::is_retried);
         Ok(events)
     }
 
@@ -327,6 +340,7 @@ mod tests {
             event: json!({"dedup_key": n.to_string()}),
             rejected: None,
             is_retried: false,
+            is_outdated: false,
             overtaken_by: BTreeSet::new(),
             pending_lookup: None,
         }

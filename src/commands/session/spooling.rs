@@ -44,6 +44,7 @@ impl Session {
             event,
             rejected: None,
             is_retried: false,
+            is_outdated: false,
             overtaken_by: BTreeSet::new(),
             pending_lookup,
         };
@@ -89,9 +90,8 @@ impl Session {
     fn report_outdated(&mut self, dedup_keys: &[String]) {
         for key in dedup_keys {
             let key = escape(key);
-            self.out.warn(&format!(
-                "a queued resolve for {key} will not be retried, because it was triggered again"
-            ));
+            self.out
+                .warn(&format!("a queued resolve for {key} was set aside, because it was triggered again"));
         }
     }
 
