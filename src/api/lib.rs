@@ -141,7 +141,6 @@ pub fn openapi() -> serde_json::Value {
         endpoints::SEND_EVENT.route,
         endpoints::SEND_CHANGE_EVENT.route,
         endpoints::MATCH_SERVICE.route,
-        endpoints::GET_LAST_TRIGGER.route,
         endpoints::PING_HEARTBEAT.route,
         endpoints::POLL_CLI_LOGIN.route,
     ];

@@ -107,6 +107,8 @@ mutants! {
     OutdatedResolveApplies,
     /// A trigger opens an incident even though its alert source has reported that the problem is over.
     OutdatedTriggerOpens,
+    /// A resolve from a client's queue closes an alert that has been triggered since.
+    LateResolveApplies,
     /// A user on time off is paged even though colleagues are available.
     TimeOffIgnored,
     /// Every server start extends the deadlines of all heartbeats.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use pd_base::kind::EVENTS_V2;
 use pd_base::time::Timestamp;
-use pd_wire::event::{AlertQuery, LastTrigger, ServiceMatch, ServiceQuery};
+use pd_wire::event::{ServiceMatch, ServiceQuery};
 use pd_wire::rest::integration::Integration;
 use pd_wire::rest::reference::Linked;
 use pd_wire::rest::service::Service;
@@ -71,39 +71,15 @@ impl Destination {
         at: Timestamp,
         client: &Client,
     ) -> Result<bool, Error> {
-        let routing_key = self.routing_key(client).await?;
+        let routing_key = match self {
+            Self::RoutingKey(key) => key.clone(),
+            Self::Service(name) => routing_key(client, name).await?,
+        };
         let (dedup_key, at) = (Some(dedup_key.to_owned()), Some(at.to_iso_millis()));
         match_service(client, ServiceQuery { routing_key, service: None, dedup_key, at }).await
     }
 
-    /// Returns when the alert with the dedup key was last triggered here, or `None` if it is not open.
-    pub(crate) async fn last_trigger(
-        &self,
-        dedup_key: &str,
-        client: &Client,
-    ) -> Result<Option<Timestamp>, Error> {
-        Ok(self.trigger_times(dedup_key, client).await?.occurred_at.as_deref().and_then(Timestamp::parse))
-    }
-
-    /// Whether the alert with the dedup key has been open here ever since that time.
-    pub(crate) async fn has_alert_open_since(
-        &self,
-        dedup_key: &str,
-        at: Timestamp,
-        client: &Client,
-    ) -> Result<bool, Error> {
-        let opened_at = self.trigger_times(dedup_key, client).await?.opened_at;
-        Ok(opened_at.as_deref().and_then(Timestamp::parse).is_some_and(|opened_at| opened_at <= at))
-    }
-
-    async fn trigger_times(&self, dedup_key: &str, client: &Client) -> Result<LastTrigger, Error> {
-        let query =
-            AlertQuery { routing_key: self.routing_key(client).await?, dedup_key: dedup_key.to_owned() };
-        client.call(&endpoints::GET_LAST_TRIGGER.send(query)).await?.json()
-    }
-
-    /// Whether one of the other destinations has the same routing key, or that cannot be ruled out. This is the
-    /// cautious counterpart of [`Self::is_same_as`], for deciding not to resolve, and also works with older servers.
+    /// Whether one of the other destinations has the same routing key, or that cannot be ruled out.
     pub(crate) async fn may_be_among(&self, others: &BTreeSet<Self>, client: &Client) -> Result<bool, Error> {
         if others.is_empty() {
             return Ok(false);
@@ -115,13 +91,6 @@ impl Destination {
             }
         }
         Ok(false)
-    }
-
-    async fn routing_key(&self, client: &Client) -> Result<String, Error> {
-        match self {
-            Self::RoutingKey(key) => Ok(key.clone()),
-            Self::Service(name) => routing_key(client, name).await,
-        }
     }
 
     async fn only_key(&self, client: &Client) -> Result<Option<String>, Error> {
@@ -250,11 +219,37 @@ async fn find_service(client: &Client, name: &str) -> Result<(String, Integratio
 /// # Errors
 /// Returns an error if the request fails or the server rejects the event.
 pub async fn enqueue(client: &Client, id: &str, event: &Value) -> Result<Value, Error> {
+    enqueue_dated(client, id, event, None).await
+}
+
+/// Like [`enqueue`], but for a resolve that has waited since `created_at`. The server ignores it if its alert has been
+/// triggered since.
+pub(crate) async fn enqueue_late_resolve(
+    client: &Client,
+    id: &str,
+    resolve: &Value,
+    created_at: Timestamp,
+) -> Result<Value, Error> {
+    enqueue_dated(client, id, resolve, Some(created_at)).await
+}
+
+async fn enqueue_dated(
+    client: &Client,
+    id: &str,
+    event: &Value,
+    created_at: Option<Timestamp>,
+) -> Result<Value, Error> {
     if let Some(key) = event["heartbeat"].as_str() {
         return ping(client, key, event).await;
     }
-    let request =
-        Request { repeatable: true, event_id: Some(id.to_owned()), ..request(client, event).await? };
+    // Even a new trigger says when it was created, because a frozen server may accept it much later.
+    let created_at = created_at.or_else(|| Timestamp::parse(event["payload"]["timestamp"].as_str()?));
+    let request = Request {
+        created_at,
+        repeatable: true,
+        event_id: Some(id.to_owned()),
+        ..request(client, event).await?
+    };
     let response = client.send(&request).await?;
     if response.status != 202 {
         // Only 202 means that the event was stored. Any other success status may have come from a proxy.

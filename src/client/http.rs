@@ -1,5 +1,6 @@
 //! Sends requests to the first endpoint that responds, and retries them when that is safe.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -203,6 +204,8 @@ impl Client {
             return Ok(Response { status: 200, body, url: self.target.display_urls() });
         }
         let started = self.clock.monotonic();
+        let first_sent_at = self.clock.now();
+        let mut request = Cow::Borrowed(request);
         let mut backoff = Backoff::new(FIRST_PAUSE_MAX, PAUSE_MAX);
         loop {
             let remaining = self.timeouts.total.saturating_sub(self.clock.monotonic() - started);
@@ -212,10 +215,10 @@ impl Client {
             } else {
                 self.timeouts.attempt.min(remaining.max(FIRST_PAUSE_MAX) + request.requested_wait())
             };
-            let error = match self.send_to_any(request, limit).await {
+            let error = match self.send_to_any(&request, limit).await {
                 Ok(response) => {
                     if let Some(saved) = &self.saved {
-                        saved.add(request, &response.body);
+                        saved.add(&request, &response.body);
                     }
                     return Ok(response);
                 }
@@ -225,6 +228,10 @@ impl Client {
             let pause = backoff.next_pause(&*self.ids).max(error.requested_pause());
             if self.clock.monotonic() - started + pause >= self.timeouts.total {
                 return Err(error);
+            }
+            // The event is now late, so another machine's trigger may get ahead of it.
+            if request.event_id.is_some() && request.created_at.is_none() {
+                request.to_mut().created_at = Some(first_sent_at);
             }
             self.clock.sleep(pause).await;
         }
@@ -347,6 +354,9 @@ impl Client {
             }
             if let Some(key) = &request.key {
                 call = call.header("Idempotency-Key", key);
+            }
+            if let Some(created_at) = request.created_at {
+                call = call.header(pd_wire::event::CREATED_AT_HEADER, created_at.to_iso_millis());
             }
         }
         if let Some(id) = &request.event_id {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use http::Method;
+use pd_base::time::Timestamp;
 use pd_wire::endpoint::Call;
 use pd_wire::param;
 use serde_json::{Map, Value};
@@ -25,6 +26,8 @@ pub struct Request {
     /// An ID that stays the same across all attempts to send an event, so that `pd` accepts the event only once.
     /// Other servers ignore it.
     pub event_id: Option<String>,
+    /// When the event was created. Without it, the server takes the event to be new.
+    pub created_at: Option<Timestamp>,
     /// Whether to send the API token. Events do not need one.
     pub with_token: bool,
     /// Whether the endpoint is a `pd` extension to PagerDuty's API.
@@ -44,6 +47,7 @@ impl Request {
             repeatable: true,
             key: None,
             event_id: None,
+            created_at: None,
             with_token: true,
             is_extension: false,
             pd_query: Vec::new(),
@@ -98,6 +102,7 @@ impl<R> From<&Call<R>> for Request {
             repeatable: call.route.is_repeatable || call.key.is_some(),
             key: call.key.clone(),
             event_id: None,
+            created_at: None,
             with_token: !call.route.is_public,
             is_extension: call.route.is_extension,
             pd_query: query(true),

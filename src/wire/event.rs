@@ -202,26 +202,14 @@ pub struct ServiceMatch {
     pub matches: bool,
 }
 
-/// Identifies an alert in the same way as its events do.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
-pub struct AlertQuery {
-    pub routing_key: String,
-    pub dedup_key: String,
-}
-
-/// The response to an `AlertQuery`.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
-pub struct LastTrigger {
-    /// When the alert's latest trigger was accepted, or created if `pd trigger` sent it. Null if the alert is not open.
-    pub occurred_at: Option<String>,
-    /// When the alert's first trigger was accepted. Null if the alert is not open.
-    pub opened_at: Option<String>,
-}
+/// The request header that says when the client created an event, in ISO 8601 format. A resolve with this header does
+/// not close an alert that has been triggered since.
+pub const CREATED_AT_HEADER: &str = "pd-created-at";
 
 /// The response to an event, which contains either its dedup key or the reasons why it was rejected.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct EventResponse {
-    /// `success`, `invalid event`, `invalid request`, `unrecognized object`, `throttle exceeded` or `retry later`.
+    /// `success`, `invalid event`, `unrecognized object`, `throttle exceeded` or `retry later`.
     pub status: String,
     pub message: String,
     /// Present only if the event was accepted.

@@ -62,6 +62,7 @@ const FOUND_BY: &[(Mutant, u64, Mode)] = &[
     (Mutant::EventCancelledByResolve, 4, Mode::Replies),
     (Mutant::OutdatedResolveApplies, 2, Mode::Sources),
     (Mutant::OutdatedTriggerOpens, 2, Mode::Sources),
+    (Mutant::LateResolveApplies, 1, Mode::Sources),
     (Mutant::TimeOffIgnored, 1, Mode::Sources),
     (Mutant::RestartExtendsHeartbeats, 1, Mode::Sources),
     (Mutant::BufferAnswersEarly, 1, Mode::Outage),

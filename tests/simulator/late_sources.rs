@@ -1,5 +1,5 @@
 //! Alert sources that attach ordering information to their events but deliver them out of order: late, duplicated,
-//! or concurrently through several intakes.
+//! or concurrently through several intakes. Some are queues, which only say when each event was created.
 
 use std::sync::Arc;
 
@@ -32,13 +32,18 @@ impl StateChange {
     pub(super) fn starts_period(&self) -> bool {
         self.action == EventAction::Trigger && matches!(self.order, SourceOrder::Period { .. })
     }
+
+    /// Whether the event only says when it was created. Such a trigger pages even if it arrives after its resolve.
+    pub(super) fn is_from_queue(&self) -> bool {
+        matches!(self.order, SourceOrder::Created(_))
+    }
 }
 
 /// Sends the events of one alert source, which uses a single dedup key and a single kind of ordering.
 pub(super) async fn send_events(simulation: Arc<SimulationRun>, source: usize) {
     let rng = simulation.rng.fork();
     let routing_key = *rng.pick(&installation(simulation.plan.mode).keys);
-    let kind = rng.below(3);
+    let kind = rng.below(4);
     let mut start = START;
     for number in 0.. {
         simulation.clock.sleep(rng.millis(10, 20) + rng.duration_around(simulation.plan.event_pause)).await;
@@ -51,6 +56,7 @@ pub(super) async fn send_events(simulation: Arc<SimulationRun>, source: usize) {
         let order = match kind {
             0 => SourceOrder::Period { start, end: is_over.then_some(now) },
             1 => SourceOrder::Changed(now),
+            2 => SourceOrder::Created(now),
             _ => SourceOrder::Numbered(number, 1),
         };
         let action = if is_over { EventAction::Resolve } else { EventAction::Trigger };
@@ -71,7 +77,10 @@ async fn deliver(simulation: Arc<SimulationRun>, rng: Rng, change: StateChange, 
         simulation.trace.log(dedup_key, &marker, || format!("sends {action:?} {order:?} ({marker})"));
         simulation.check(|check, _| check.record_change(&marker, change.clone()));
         let body = event_body(routing_key, action.as_str(), dedup_key, &marker, "critical").into_bytes();
-        let event_options = Arc::new(EventOptions { order: Some(order), ..EventOptions::default() });
+        let event_options = Arc::new(match order {
+            SourceOrder::Created(at) => EventOptions { created_at: Some(at), ..EventOptions::default() },
+            _ => EventOptions { order: Some(order), ..EventOptions::default() },
+        });
         let event = Translated {
             key: routing_key,
             sent_as: None,

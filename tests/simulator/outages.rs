@@ -165,7 +165,7 @@ pub(super) async fn send_trigger(run: &SimulationRun, machine: usize, key: &str,
     // Use the routing key of the first service that pages users.
     let routing_key = installation(run.plan.mode).keys[1];
     let body = event_body(routing_key, "trigger", key, marker, "critical").into();
-    let event = IncomingEvent { body, routing_key: None, charset: None, idempotency_key: None };
+    let event = IncomingEvent::from_body(body);
     let started_at = run.elapsed();
     let mut result = None;
     let response = with_buffered_header(async {

@@ -4,7 +4,6 @@
 mod call;
 pub mod email;
 mod grafana_oncall;
-mod last_trigger;
 mod match_service;
 mod opsgenie;
 mod pagerduty;
@@ -96,7 +95,6 @@ impl Inbound {
             .route(change_path, post(pagerduty::change))
             .route(&format!("{DRY_RUN_PREFIX}{change_path}"), post(pagerduty::dry_run_change))
             .route(pd_wire::endpoints::MATCH_SERVICE.route.path, post(match_service::respond))
-            .route(pd_wire::endpoints::GET_LAST_TRIGGER.route.path, post(last_trigger::respond))
             .merge(grafana_oncall::routes())
             .merge(opsgenie::routes())
             .nest("/jsm/ops/integration", opsgenie::routes())

@@ -103,7 +103,8 @@ async fn accept(
     body: Vec<u8>,
     idempotency_key: Option<String>,
 ) -> Result<Response, RejectReason> {
-    let event = IncomingEvent { body: body.into(), routing_key: origin.key, charset: None, idempotency_key };
+    let event =
+        IncomingEvent { routing_key: origin.key, idempotency_key, ..IncomingEvent::from_body(body.into()) };
     let key = inbound.intake().accept_via(origin.via, &event).await?;
     Ok(Json(json!({"status": "success", "message": "Event processed", "incident_key": key})).into_response())
 }

@@ -365,6 +365,9 @@ fn unacknowledged(reason: UnacknowledgeReason, by: &str) -> String {
         UnacknowledgeReason::FiredAgain => {
             "Triggered again because an alert is still firing, although the incident was resolved during a database outage".to_owned()
         }
+        UnacknowledgeReason::LateResolve => {
+            "Triggered again because a delayed resolve showed that the problem had ended and then returned".to_owned()
+        }
         UnacknowledgeReason::UrgencyRaised => {
             "Triggered again because a more severe event arrived".to_owned()
         }

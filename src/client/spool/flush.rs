@@ -1,14 +1,14 @@
 //! Sends spooled events, in order.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use pd_wire::rest::incident::Incident;
 
 use super::lookup::{self, Outcome};
 use super::overtaking::{self, SkippedResolves};
-use super::{Entry, Error, Spool, SpooledEvent};
-use crate::Client;
+use super::{Entry, Error, Spool};
+use crate::{Client, events};
 
 #[derive(Debug, Default)]
 pub struct FlushResult {
@@ -40,10 +40,6 @@ pub struct FlushResult {
 }
 
 impl FlushResult {
-    fn new(rejected: Vec<SpooledEvent>, client: &Client) -> Self {
-        Self { skipped_resolves: SkippedResolves::from_rejected(rejected, client), ..Self::default() }
-    }
-
     /// Whether a new event can be sent directly without overtaking a spooled event.
     pub fn can_send(&self) -> bool {
         self.error.is_none() && !self.busy
@@ -62,11 +58,8 @@ pub async fn flush(
     include_stale: bool,
     lock_timeout: Duration,
 ) -> Result<FlushResult, Error> {
-    if spool.waiting()?.is_empty() {
-        let rejected = spool.rejected()?;
-        if !rejected.iter().any(SpooledEvent::is_retried) {
-            return Ok(FlushResult::new(rejected, client));
-        }
+    if spool.waiting()?.is_empty() && spool.retried()?.is_empty() {
+        return Ok(FlushResult::default());
     }
     let Some(_lock) = spool.lock_sending(lock_timeout, &**client.clock()).await? else {
         return Ok(FlushResult { busy: true, ..FlushResult::default() });
@@ -77,13 +70,11 @@ pub async fn flush(
         include_stale,
         urls: client.target().url_strings(),
         unknown_destinations: BTreeSet::new(),
-        can_check: true,
-        result: FlushResult::new(spool.rejected()?, client),
+        result: FlushResult::default(),
     };
-    let mut files = VecDeque::from(spool.unsent()?);
-    while let Some(file) = files.pop_front() {
+    for file in spool.unsent()? {
         match file.entry {
-            Ok(entry) => flush.process(&file.id, entry, files.make_contiguous()).await?,
+            Ok(entry) => flush.process(&file.id, &entry).await?,
             Err(reason) => {
                 spool.reject(&file.id, None, &reason)?;
                 flush.result.rejected.push((file.id, reason));
@@ -102,74 +93,28 @@ struct Flush<'a> {
     urls: Vec<String>,
     /// The destinations that the server does not know. Retrying one event per destination is enough to find out.
     unknown_destinations: BTreeSet<String>,
-    /// Whether the server still answers questions about an alert's latest trigger.
-    can_check: bool,
     result: FlushResult,
 }
 
 impl Flush<'_> {
-    async fn process(&mut self, id: &str, mut entry: Entry, later: &mut [SpooledEvent]) -> Result<(), Error> {
+    async fn process(&mut self, id: &str, entry: &Entry) -> Result<(), Error> {
         let is_destination_unknown =
             entry.destination().is_some_and(|destination| self.unknown_destinations.contains(destination));
         if !entry.is_for(&self.urls) {
             self.result.other_servers += 1;
-            self.result.skipped_resolves.add_for_other_url(id, &entry);
+            self.result.skipped_resolves.add_for_other_url(id, entry);
         } else if entry.is_stale(self.client.clock().now()) && !self.include_stale {
             self.result.stale += usize::from(entry.rejected.is_none());
-            self.result.skipped_resolves.add(id, &entry);
+            self.result.skipped_resolves.add(id, entry);
         } else if self.result.error.is_some() {
             self.result.remaining += 1;
         } else if entry.is_retried && is_destination_unknown {
             self.result.retried_later += 1;
-            self.result.skipped_resolves.add(id, &entry);
-        } else if let Some(error) = self.mark_overtaken_resolves(id, &mut entry, later).await? {
-            self.stop(error);
+            self.result.skipped_resolves.add(id, entry);
         } else {
-            self.send(id, &entry).await?;
+            self.send(id, entry).await?;
         }
         Ok(())
-    }
-
-    /// Marks the resolves with `next`'s dedup key that a trigger from another machine or URL has overtaken. A queued
-    /// trigger is preceded by this check too, because the server only reports the latest one.
-    ///
-    /// Returns the error if the server is unreachable.
-    async fn mark_overtaken_resolves(
-        &mut self,
-        id: &str,
-        next: &mut Entry,
-        later: &mut [SpooledEvent],
-    ) -> Result<Option<crate::Error>, Error> {
-        let Some(key) = next.event["dedup_key"].as_str().map(str::to_owned) else { return Ok(None) };
-        let destinations = next.possible_destinations();
-        let later = later.iter_mut().filter_map(|file| Some((file.id.as_str(), file.entry.as_mut().ok()?)));
-        let mut resolves: Vec<_> = std::iter::once((id, next))
-            .chain(later)
-            .filter(|(_, entry)| entry.event["dedup_key"] == *key && entry.is_resolve())
-            .filter(|(_, resolve)| resolve.is_for(&self.urls))
-            .collect();
-        if resolves.is_empty() || !self.can_check {
-            return Ok(None);
-        }
-        for destination in destinations {
-            match destination.last_trigger(&key, self.client).await {
-                Ok(Some(triggered_at)) => {
-                    for (id, resolve) in &mut resolves {
-                        if resolve.spooled_at < triggered_at
-                            && resolve.overtaken_by.insert(destination.clone())
-                        {
-                            self.spool.update(id, resolve)?;
-                        }
-                    }
-                }
-                Err(error @ crate::Error::Unreachable { .. }) => return Ok(Some(error)),
-                // The server may still accept events, and the check must never hold back a trigger.
-                Err(error) if error.is_unavailable() => self.can_check = false,
-                // The alert is not open, the server is older than 0.5.0, or the routing key cannot be used.
-                Ok(None) | Err(_) => {}
-            }
-        }
-        Ok(None)
     }
 
     async fn send(&mut self, id: &str, entry: &Entry) -> Result<(), Error> {
@@ -192,13 +137,8 @@ impl Flush<'_> {
         delivery: Result<Delivery, crate::Error>,
     ) -> Result<(), Error> {
         match delivery {
-            Ok(Delivery::Finished(Outcome::LeftOpen { reason })) => self.reject(id, entry, reason, false)?,
-            Ok(Delivery::Finished(Outcome::Outdated)) => {
-                overtaking::set_aside(self.spool, id, entry)?;
-                self.result.skipped_resolves.add_outdated(id, entry);
-                self.result.outdated.extend(entry.event["dedup_key"].as_str().map(str::to_owned));
-            }
-            Ok(Delivery::Finished(outcome)) => {
+            Ok(Delivery::Accepted(Outcome::LeftOpen { reason })) => self.reject(id, entry, reason, false)?,
+            Ok(Delivery::Accepted(outcome)) => {
                 if let Outcome::Resolved(incident) = outcome {
                     self.result.resolved_by_lookup.push(*incident);
                 }
@@ -207,8 +147,14 @@ impl Flush<'_> {
                 self.spool.remove(id)?;
                 self.result.sent += 1;
             }
+            Ok(Delivery::Outdated) => {
+                overtaking::set_aside(self.spool, id, entry)?;
+                self.result.outdated.extend(entry.event["dedup_key"].as_str().map(str::to_owned));
+            }
             // Otherwise, a later command would resolve the alert with another user's token.
-            Ok(Delivery::LookupFailed(error)) | Err(error) if error.is_denied() && entry.is_resolve() => {
+            Ok(Delivery::LookupFailed(error)) | Err(error)
+                if error.is_denied() && entry.event["event_action"] == "resolve" =>
+            {
                 self.reject(id, entry, error.to_string(), false)?;
             }
             Ok(Delivery::LookupFailed(error @ crate::Error::NotFound { .. })) => {
@@ -261,7 +207,9 @@ impl Flush<'_> {
 }
 
 enum Delivery {
-    Finished(Outcome),
+    Accepted(Outcome),
+    /// The event is a resolve, and was not sent because its alert was triggered again.
+    Outdated,
     /// The server accepted a resolve for any service, but it has only reached one routing key so far.
     LookupFailed(crate::Error),
 }
@@ -275,20 +223,23 @@ async fn deliver(
     let is_outdated = overtaking::is_outdated(client, entry).await?;
     // A lookup may still find the alert on a service that has had no new trigger.
     if is_outdated && entry.pending_lookup.is_none() {
-        return Ok(Delivery::Finished(Outcome::Outdated));
+        return Ok(Delivery::Outdated);
     }
     // The second part of the file's ID is the event ID.
     let event_id = id.split_once('-').map_or(id, |(_, id)| id);
     let is_sent = entry.pending_lookup.as_ref().is_some_and(|lookup| lookup.is_event_sent);
     if !is_outdated && !is_sent {
-        skipped.send_ahead(client, event_id, &entry.event).await?;
+        if entry.event["event_action"] == "resolve" {
+            events::enqueue_late_resolve(client, event_id, &entry.event, entry.spooled_at).await?;
+        } else {
+            skipped.send_ahead(client, event_id, &entry.event).await?;
+        }
     }
     let Some(pending) = &entry.pending_lookup else {
-        return Ok(Delivery::Finished(Outcome::Done));
+        return Ok(Delivery::Accepted(Outcome::Done));
     };
     Ok(match lookup::resolve_on_any_service(client, event_id, entry, pending).await {
-        Ok(Outcome::Done) if is_outdated => Delivery::Finished(Outcome::Outdated),
-        Ok(outcome) => Delivery::Finished(outcome),
+        Ok(outcome) => Delivery::Accepted(outcome),
         Err(error) => Delivery::LookupFailed(error),
     })
 }

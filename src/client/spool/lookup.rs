@@ -25,14 +25,12 @@ pub struct PendingLookup {
     pub is_event_sent: bool,
 }
 
-/// How the delivery of an event ended, including its lookup if it has one.
+/// What the lookup has added to sending the event.
 pub(super) enum Outcome {
     /// There is nothing to report.
     Done,
     /// It has resolved an alert of this incident.
     Resolved(Box<Incident>),
-    /// The alert stays open, because it was triggered again after the resolve.
-    Outdated,
     /// An open incident has the dedup key, but may not be the one that was meant.
     LeftOpen { reason: String },
 }
@@ -68,11 +66,9 @@ pub(super) async fn resolve_on_any_service(
     }
     if let Some(destination) = queued_trigger {
         if destination.may_be_among(&entry.overtaken_by, client).await? {
-            return Ok(Outcome::Outdated);
+            return Ok(Outcome::Done);
         }
-        let mut event = json!({"event_action": "resolve", "dedup_key": key});
-        destination.clone().set_on(&mut event);
-        events::enqueue(client, &format!("{event_id}-2"), &event).await?;
+        send_to(client, destination.clone(), event_id, entry).await?;
         return Ok(Outcome::Done);
     }
     let incident = match incidents.as_slice() {
@@ -83,7 +79,21 @@ pub(super) async fn resolve_on_any_service(
     if client.belongs_to_other_team(incident).await? {
         return Ok(left_open(&incidents, "the incident belongs to another team"));
     }
-    resolve_alert(client, incident.clone().into_inner(), key, entry.spooled_at).await
+    let has_resolved = resolve_alert(client, incident, key, event_id, entry).await?;
+    Ok(if has_resolved { Outcome::Resolved(Box::new(incident.clone().into_inner())) } else { Outcome::Done })
+}
+
+/// Sends the resolve to a destination that the lookup has found.
+async fn send_to(
+    client: &Client,
+    destination: Destination,
+    event_id: &str,
+    resolve: &Entry,
+) -> Result<(), Error> {
+    let mut event = json!({"event_action": "resolve", "dedup_key": resolve.event["dedup_key"]});
+    destination.set_on(&mut event);
+    events::enqueue_late_resolve(client, &format!("{event_id}-2"), &event, resolve.spooled_at).await?;
+    Ok(())
 }
 
 /// Whether a trigger that overtook the resolve may have reached the incident.
@@ -129,26 +139,34 @@ fn was_resolved_by(incident: &Incident, at: Timestamp) -> bool {
 }
 
 /// Resolves only the alert with this key, because others may have joined the incident since the resolve was queued.
+/// Returns `false` if that alert is not firing, or has been triggered again.
 async fn resolve_alert(
     client: &Client,
-    incident: Incident,
+    incident: &Incident,
     key: &str,
-    queued_at: Timestamp,
-) -> Result<Outcome, Error> {
+    event_id: &str,
+    resolve: &Entry,
+) -> Result<bool, Error> {
     let id = &incident.head.id;
     // An incident that was created through the REST API has a key but no alerts.
     if incident.alert_counts.all == 0 {
         let fields = IncidentUpdate { status: Some(IncidentStatus::Resolved), ..IncidentUpdate::default() };
         client.change_incidents(&[incidents::update_of(id, fields)]).await?;
-        return Ok(Outcome::Resolved(Box::new(incident)));
+        return Ok(true);
     }
     let request = endpoints::LIST_ALERTS.call_at(id).with(param::ALERT_KEY, key);
-    let firing = client.all(&request.with(param::STATUSES, "triggered")).await?;
-    let Some(alert) = firing.iter().find(|alert| was_last_triggered_by(alert, queued_at)) else {
-        return Ok(if firing.is_empty() { Outcome::Done } else { Outcome::Outdated });
-    };
+    let request = request.with(param::STATUSES, "triggered");
+    let firing = client.all(&request).await?;
+    let Some(alert) = firing.first() else { return Ok(false) };
+    if !was_last_triggered_by(alert, resolve.spooled_at.minus(CLOCK_SKEW_MAX)) {
+        // The API only has arrival times, in whole seconds. The server knows whether the trigger is really newer.
+        send_to(client, Destination::Service(incident.service.id.clone()), event_id, resolve).await?;
+        // This waits until the event has been processed.
+        incidents::list_with_key(client, key, true).await?;
+        return Ok(client.all(&request).await?.is_empty());
+    }
     let update = AlertUpdate { status: Some(AlertStatus::Resolved), ..AlertUpdate::default() };
     let request = endpoints::UPDATE_ALERT.send_to((id.as_str(), alert.head.id.as_str()), One(update));
     client.call(&request.with_key(client.fresh_key())).await?;
-    Ok(Outcome::Resolved(Box::new(incident)))
+    Ok(true)
 }

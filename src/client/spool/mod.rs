@@ -58,6 +58,7 @@ pub struct Entry {
     pub context: Option<String>,
     /// The endpoints of the server that the event is for.
     pub urls: Vec<String>,
+    /// When the command began to send the event, which is before any retries.
     pub spooled_at: Timestamp,
     /// The event as it will be sent, in Events API v2 format, with its dedup key and original timestamp.
     pub event: Value,
@@ -68,9 +69,6 @@ pub struct Entry {
     /// or heartbeat may only have been started on the wrong data.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_retried: bool,
-    /// Whether the event is a resolve that was set aside because its alert was triggered again.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_outdated: bool,
     /// For a resolve, the destinations of the triggers with its dedup key that were sent ahead of it.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub overtaken_by: BTreeSet<Destination>,
@@ -93,19 +91,9 @@ impl Entry {
         self.urls.iter().any(|own| urls.iter().any(|url| normalize(url) == normalize(own)))
     }
 
-    fn is_resolve(&self) -> bool {
-        self.event["event_action"] == "resolve"
-    }
-
     /// Whether a service or an incident has to be looked up to send the event.
     pub fn needs_token(&self) -> bool {
         self.event.get(SERVICE_FIELD).is_some() || self.pending_lookup.is_some()
-    }
-
-    /// Returns where the event is addressed to, and where the queued trigger that a lookup follows is.
-    fn possible_destinations(&self) -> Vec<Destination> {
-        let queued_trigger = self.pending_lookup.as_ref().and_then(|lookup| lookup.queued_trigger.clone());
-        Destination::of(&self.event).into_iter().chain(queued_trigger).collect()
     }
 
     /// Returns the routing key, service name or heartbeat key that the event is addressed to.
@@ -120,12 +108,6 @@ pub struct SpooledEvent {
     pub id: String,
     /// The event, or why the file cannot be read.
     pub entry: Result<Entry, String>,
-}
-
-impl SpooledEvent {
-    fn is_retried(&self) -> bool {
-        self.entry.as_ref().is_ok_and(|entry| entry.is_retried)
-    }
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -176,7 +158,7 @@ impl Spool {
     /// Returns the rejected events that are retried, in order.
     fn retried(&self) -> Result<Vec<SpooledEvent>, Error> {
         let mut events = self.rejected()?;
-        events.retain(SpooledEvent::is_retried);
+        events.retain(|file| file.entry.as_ref().is_ok_and(|entry| entry.is_retried));
         Ok(events)
     }
 
@@ -340,7 +322,6 @@ mod tests {
             event: json!({"dedup_key": n.to_string()}),
             rejected: None,
             is_retried: false,
-            is_outdated: false,
             overtaken_by: BTreeSet::new(),
             pending_lookup: None,
         }

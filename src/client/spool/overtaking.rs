@@ -4,12 +4,9 @@ use std::sync::atomic::Ordering;
 
 use serde_json::{Value, json};
 
-use super::{Entry, Error, PendingLookup, Spool, SpooledEvent};
+use super::{Entry, Error, PendingLookup, Spool};
 use crate::Client;
 use crate::events::{self, Destination};
-
-/// How many of a dedup key's outdated resolves a trigger is compared with. Each comparison takes a request.
-const OUTDATED_CHECKS_MAX: usize = 4;
 
 /// The resolves that a flush did not send, with the IDs of their files.
 #[derive(Debug, Default)]
@@ -17,34 +14,17 @@ pub struct SkippedResolves {
     for_this_server: Vec<(String, Entry)>,
     /// Another URL may lead to the same installation, which only an equal routing key shows.
     for_other_urls: Vec<(String, Entry)>,
-    /// These were set aside, because another machine's trigger had joined their alert. They can still be sent right
-    /// before a trigger, which replaces the alert that they close.
-    outdated: Vec<(String, Entry)>,
 }
 
 impl SkippedResolves {
-    /// Starts with the resolves that earlier commands have set aside for the client's server, within the last day.
-    pub(super) fn from_rejected(rejected: Vec<SpooledEvent>, client: &Client) -> Self {
-        let urls = client.target().url_strings();
-        let now = client.clock().now();
-        let entries = rejected.into_iter().filter_map(|file| Some((file.id, file.entry.ok()?)));
-        let outdated =
-            entries.filter(|(_, entry)| entry.is_outdated && entry.is_for(&urls) && !entry.is_stale(now));
-        Self { outdated: outdated.collect(), ..Self::default() }
-    }
-
-    pub(super) fn add_outdated(&mut self, id: &str, resolve: &Entry) {
-        self.outdated.push((id.to_owned(), resolve.clone()));
-    }
-
     pub(super) fn add(&mut self, id: &str, entry: &Entry) {
-        if entry.is_resolve() {
+        if entry.event["event_action"] == "resolve" {
             self.for_this_server.push((id.to_owned(), entry.clone()));
         }
     }
 
     pub(super) fn add_for_other_url(&mut self, id: &str, entry: &Entry) {
-        if entry.is_resolve() && entry.event["routing_key"].is_string() {
+        if entry.event["event_action"] == "resolve" && entry.event["routing_key"].is_string() {
             self.for_other_urls.push((id.to_owned(), entry.clone()));
         }
     }
@@ -87,14 +67,6 @@ impl SkippedResolves {
         for (id, resolve) in self.for_other_urls.iter().filter(has_key) {
             if Destination::of(&resolve.event).as_ref() == Some(destination) {
                 return Ok(Some(id));
-            }
-        }
-        for (id, resolve) in self.outdated.iter().rev().filter(has_key).take(OUTDATED_CHECKS_MAX) {
-            match has_left_alert_open(client, resolve, destination).await {
-                Ok(true) => return Ok(Some(id)),
-                Ok(false) => {}
-                // The check must not hold back the trigger any longer.
-                Err(_) => break,
             }
         }
         let mut result = Ok(None);
@@ -163,25 +135,6 @@ async fn is_due_at(
             return Ok(false);
         }
     }
-    is_meant_for(client, resolve, destination).await
-}
-
-/// Whether the alert that an outdated resolve was meant to close is still open at `destination`.
-async fn has_left_alert_open(
-    client: &Client,
-    resolve: &Entry,
-    destination: &Destination,
-) -> Result<bool, crate::Error> {
-    let key = resolve.event["dedup_key"].as_str().unwrap_or_default();
-    Ok(destination.has_alert_open_since(key, resolve.spooled_at, client).await?
-        && is_meant_for(client, resolve, destination).await?)
-}
-
-async fn is_meant_for(
-    client: &Client,
-    resolve: &Entry,
-    destination: &Destination,
-) -> Result<bool, crate::Error> {
     let Some(own) = Destination::of(&resolve.event) else { return Ok(false) };
     let is_addressed = own.is_same_as(destination, client).await?;
     match &resolve.pending_lookup {
@@ -209,6 +162,6 @@ pub(super) async fn is_outdated(client: &Client, resolve: &Entry) -> Result<bool
 }
 
 pub(super) fn set_aside(spool: &Spool, id: &str, resolve: &Entry) -> Result<(), Error> {
-    let reason = "the alert was triggered again, so this resolve was set aside";
-    spool.reject(id, Some(&Entry { is_retried: false, is_outdated: true, ..resolve.clone() }), reason)
+    let reason = "the alert was triggered again, so this resolve is not retried";
+    spool.reject(id, Some(&Entry { is_retried: false, ..resolve.clone() }), reason)
 }

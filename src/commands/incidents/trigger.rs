@@ -207,6 +207,7 @@ pub(crate) async fn send_or_spool(
     lookup: Option<PendingLookup>,
     delivery: &DeliveryArgs,
 ) -> anyhow::Result<(Exit, Value)> {
+    let created_at = session.now();
     let flushed = session.flush(client).await;
     if flushed.retried_later > 0 && !delivery.no_background {
         spool::retry::start(session);
@@ -242,7 +243,7 @@ pub(crate) async fn send_or_spool(
     };
     let key = EventHead::from_event(&event).dedup_key;
     let awaits_token = session.has_unreadable_token && event.get(events::SERVICE_FIELD).is_some();
-    session.spool_event(client, event, lookup, &id).await?;
+    session.spool_event(client, event, lookup, &id, created_at).await?;
     let later = if delivery.no_background || !spool::retry::start(session) {
         "pd will send it when you run `pd spool flush` or any other command that reaches the server"
     } else if awaits_token {
@@ -274,7 +275,8 @@ async fn spool_lookup(
         session.out.warn(&format!("{problem}, it stays open"));
         return Ok(());
     }
-    session.spool_event(client, event, Some(PendingLookup { is_event_sent: true, ..lookup }), id).await?;
+    let lookup = PendingLookup { is_event_sent: true, ..lookup };
+    session.spool_event(client, event, Some(lookup), id, session.now()).await?;
     if !delivery.no_background {
         spool::retry::start(session);
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use pd_base::text::count_of;
+use pd_base::time::Timestamp;
 use pd_client::Client;
 use pd_client::spool::{self, Entry, FlushResult, PendingLookup, SkippedResolves, Spool};
 use serde_json::Value;
@@ -35,16 +36,16 @@ impl Session {
         event: Value,
         pending_lookup: Option<PendingLookup>,
         id: &str,
+        created_at: Timestamp,
     ) -> anyhow::Result<()> {
         let entry = Entry {
             format: Entry::FORMAT,
             context: client.target().context.clone(),
             urls: client.target().url_strings(),
-            spooled_at: self.now(),
+            spooled_at: created_at,
             event,
             rejected: None,
             is_retried: false,
-            is_outdated: false,
             overtaken_by: BTreeSet::new(),
             pending_lookup,
         };
@@ -90,8 +91,9 @@ impl Session {
     fn report_outdated(&mut self, dedup_keys: &[String]) {
         for key in dedup_keys {
             let key = escape(key);
-            self.out
-                .warn(&format!("a queued resolve for {key} was set aside, because it was triggered again"));
+            self.out.warn(&format!(
+                "a queued resolve for {key} will not be retried, because it was triggered again"
+            ));
         }
     }
 

@@ -1,7 +1,7 @@
 //! Event options, which let some alert sources request behavior that Events API v2 cannot express.
 //!
-//! The intake stores the options next to the event rather than in its body. A client that sends plain events
-//! therefore cannot set options, and events with options stay in order with plain events.
+//! The intake stores the options next to the event rather than in its body. A plain event's body therefore
+//! cannot set options, and events with options stay in order with plain events.
 
 use std::sync::Arc;
 
@@ -43,6 +43,9 @@ pub struct EventOptions {
     pub update: Option<AlertUpdate>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub order: Option<SourceOrder>,
+    /// When the client created the event, by its own clock. Ignored before format 8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub created_at: Option<Timestamp>,
     /// Whether the summary describes the alert's current state. If so, a repeated trigger replaces the title.
     #[serde(default, skip_serializing_if = "is_default")]
     pub updates_title: bool,

@@ -33,12 +33,16 @@ pub enum SourceOrder {
     Changed(Timestamp),
     /// An increasing number, such as a run number, and the step within that run.
     Numbered(u64, u64),
+    /// When the newest trigger was created. Only delayed resolves are compared with it. Since format 8.
+    Created(Timestamp),
 }
 
 impl SourceOrder {
     pub(crate) fn is_plausible(self, accepted_at: Timestamp) -> bool {
         match self {
-            Self::Period { start: at, .. } | Self::Changed(at) => at <= accepted_at.plus(AHEAD_MAX),
+            Self::Period { start: at, .. } | Self::Changed(at) | Self::Created(at) => {
+                at <= accepted_at.plus(AHEAD_MAX)
+            }
             Self::Numbered(..) => true,
         }
     }
@@ -55,7 +59,7 @@ impl SourceOrder {
             (Self::Numbered(number, step), Self::Numbered(next, next_step)) => {
                 (number, step) < (next, next_step)
             }
-            (Self::Period { .. } | Self::Changed(_) | Self::Numbered(..), _) => false,
+            (Self::Period { .. } | Self::Changed(_) | Self::Numbered(..) | Self::Created(_), _) => false,
         }
     }
 
@@ -74,7 +78,7 @@ impl SourceOrder {
             // Two instances of an alert source may disagree on when a recurring problem started.
             Self::Period { .. } => 10 * 60,
             // The source's clock can be set back.
-            Self::Changed(_) => 60 * 60,
+            Self::Changed(_) | Self::Created(_) => 60 * 60,
             Self::Numbered(..) => 24 * 60 * 60,
         })
     }

@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use axum::http::StatusCode;
 use bytes::Bytes;
+use pd_base::time::Timestamp;
+use pd_domain::event::options::EventOptions;
 use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::event::{DedupKey, EventAction};
 use pd_domain::state::State;
@@ -38,6 +40,14 @@ pub struct IncomingEvent {
     pub charset: Option<String>,
     /// The client's idempotency key, which is the same for every attempt.
     pub idempotency_key: Option<String>,
+    /// When the client created the event, by its own clock.
+    pub created_at: Option<Timestamp>,
+}
+
+impl IncomingEvent {
+    pub fn from_body(body: Bytes) -> Self {
+        Self { body, routing_key: None, charset: None, idempotency_key: None, created_at: None }
+    }
 }
 
 /// The error response for an event that is invalid and should not be retried.
@@ -148,7 +158,8 @@ impl EventIntake {
     /// rejection.
     pub async fn accept_via(&self, via: &'static str, event: &IncomingEvent) -> Result<String, RejectReason> {
         self.check_open()?;
-        let IncomingEvent { body, routing_key: external_key, charset, idempotency_key: sent_as } = event;
+        let IncomingEvent { body, routing_key: external_key, charset, idempotency_key: sent_as, created_at } =
+            event;
         // Check admission before parsing, so that rejections are cheap. The guessed key is only a hint: the parsed
         // key determines whose quota the event counts against.
         let hint = external_key.or_else(|| guess_routing_key(body)).map(|key| self.source_for(key));
@@ -162,7 +173,9 @@ impl EventIntake {
         let permit = self.admission.enter(source, body.len()).ok_or(IngestError::Overloaded)?;
         self.check_key(&parsed, *external_key).await?;
 
-        let (head, dedup_key) = self.head(&parsed, *external_key, sent_as.as_deref(), body.len());
+        let (mut head, dedup_key) = self.head(&parsed, *external_key, sent_as.as_deref(), body.len());
+        head.event_options =
+            created_at.map(|at| Arc::new(EventOptions { created_at: Some(at), ..EventOptions::default() }));
         let written = self.store(source, &head, body).await?;
         if *self.store_twice.borrow() {
             self.store_duplicate(source, &head, body).await;

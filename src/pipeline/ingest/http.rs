@@ -14,11 +14,12 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use http_body_util::BodyExt as _;
 use pd_base::clock::{is_timeout, within};
+use pd_base::time::Timestamp;
 use pd_domain::event::routing_key::RoutingKey;
 use pd_sources::events_v2::{self, EVENT_BYTES_MAX, EVENT_BYTES_READ};
 use pd_wire::endpoint::DRY_RUN_PREFIX;
 use pd_wire::endpoints::{PING_HEARTBEAT, SEND_EVENT};
-use pd_wire::event::EventResponse;
+use pd_wire::event::{CREATED_AT_HEADER, EventResponse};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::events::{EventIntake, IncomingEvent, InvalidEvent, RejectReason};
@@ -26,6 +27,7 @@ use super::ingest_records::{Origin, VIA_EVENTS};
 use super::{IngestError, heartbeat, with_buffered_header};
 
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
+const CREATED_AT: HeaderName = HeaderName::from_static(CREATED_AT_HEADER);
 const ROUTING_KEY: HeaderName = HeaderName::from_static("x-routing-key");
 /// Number of bytes reserved for a body before any of it arrives.
 const FIRST_BYTES: usize = 4 << 10;
@@ -106,11 +108,12 @@ impl EventIntake {
             .receive(routing_key, headers, body)
             .await
             .inspect_err(|reason| record_rejection(routing_key, reason))?;
-        // Ignore a malformed idempotency key instead of rejecting the event.
+        // Ignore a malformed idempotency key or time instead of rejecting the event.
         let sent_as = headers.get(IDEMPOTENCY_KEY).and_then(|id| id.to_str().ok());
         let sent_as = sent_as.map(str::trim).filter(|id| !id.is_empty()).map(str::to_owned);
-        self.accept(&IncomingEvent { body, routing_key, charset: charset(headers), idempotency_key: sent_as })
-            .await
+        let created_at = headers.get(CREATED_AT).and_then(|time| Timestamp::parse(time.to_str().ok()?));
+        let charset = charset(headers);
+        self.accept(&IncomingEvent { body, routing_key, charset, idempotency_key: sent_as, created_at }).await
     }
 
     /// Reads the body of a request from an alert source, within the admission limits.

@@ -73,10 +73,7 @@ pub(crate) async fn send_event(
     trigger: Option<&Trigger<'_>>,
 ) -> Result<(), String> {
     let body = event(routing_key, dedup_key, trigger).to_string().into();
-    match events
-        .accept(&IncomingEvent { body, routing_key: None, charset: None, idempotency_key: None })
-        .await
-    {
+    match events.accept(&IncomingEvent::from_body(body)).await {
         Ok(_) => Ok(()),
         Err(RejectReason::Later(rejected)) => Err(rejected.to_string()),
         Err(RejectReason::Invalid(invalid)) => Err(format!("{invalid:?}")),

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::endpoint::BodyLimit::{Document, File};
 use crate::endpoint::{Endpoint, Id, Ids, extension, standard};
-use crate::event::{AlertQuery, Enqueue, EventResponse, LastTrigger, ServiceMatch, ServiceQuery};
+use crate::event::{Enqueue, EventResponse, ServiceMatch, ServiceQuery};
 use crate::param::*;
 use crate::rest::change_event::{ChangeEvent, NewChangeEvent};
 use crate::rest::envelope::{Many, One, Paged};
@@ -21,12 +21,6 @@ pub static SEND_SERVICE_EVENT: Endpoint<Id, Enqueue<'static>, EventResponse> =
 /// Lets a client that has no token keep an alert's events in order, if only some of them name the service.
 pub static MATCH_SERVICE: Endpoint<(), ServiceQuery, ServiceMatch> =
     extension("POST /v2/match_service", Observe, "Check whether a routing key belongs to a service")
-        .public()
-        .fails_with::<EventResponse>()
-        .repeatable();
-/// Lets a client check that a resolve which it has queued is not older than a trigger from elsewhere.
-pub static GET_LAST_TRIGGER: Endpoint<(), AlertQuery, LastTrigger> =
-    extension("POST /v2/last_trigger", Observe, "Get the time of an open alert's latest trigger")
         .public()
         .fails_with::<EventResponse>()
         .repeatable();

@@ -295,7 +295,7 @@ async fn resolve_that_waits_for_a_token_does_not_close_a_later_incident() {
         let machine = machine.env("PD_TOKEN", TOKEN);
         assert_eq!(
             machine.pd("spool flush").await.stderr,
-            "warning: a queued resolve for disk was set aside, because it was triggered again\n"
+            "warning: a queued resolve for disk will not be retried, because it was triggered again\n"
         );
         assert_eq!(fake.event_lines(), ["trigger disk"]);
         assert_eq!(machine.pd("spool list -o json").await.json()[0]["state"], "rejected");

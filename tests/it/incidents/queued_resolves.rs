@@ -112,73 +112,55 @@ fn queued_resolve_leaves_an_alert_that_another_machine_triggered_again() {
         rig.advance_clock(Duration::from_secs(2));
         trigger(&rig, service, "backup");
 
-        let report = flush(&rig);
-        assert!(report.contains("because it was triggered again"), "{service}: {commands}: {report}");
+        flush(&rig);
         assert_eq!(statuses(&rig), ["triggered"], "{service}: {commands}");
     }
 }
 
-/// Queues events with `commands` while `backup` is acknowledged, and then triggers it from another machine.
-fn overtake_queue(service: &str, commands: &str) -> Rig {
-    let mut rig = start();
-    trigger(&rig, service, "backup");
-    rig.ok(&["ack", "backup"]);
-    rig.kill9();
-    assert_eq!(rig.shell(&format!("{commands} --no-background")).status.code(), Some(8));
-    rig.up();
-    rig.advance_clock(Duration::from_secs(2));
-    trigger(&rig, service, "backup");
-    rig
-}
-
 #[test]
-fn next_trigger_pages_once_after_its_resolve_was_set_aside() {
-    for (service, resolve) in [("default", "--event backup"), ("default", "backup"), ("billing", "backup")] {
-        let rig = overtake_queue(service, &format!("pd resolve {resolve}"));
-        flush(&rig);
-        assert_eq!(statuses(&rig), ["acknowledged"], "{service}: {resolve}");
+fn problem_that_returns_on_another_machine_pages_when_the_queued_resolve_arrives() {
+    for (service, commands) in [
+        ("default", "pd resolve --event backup"),
+        ("default", "pd resolve backup"),
+        ("billing", "pd resolve backup"),
+        (
+            "default",
+            "pd resolve --event backup --no-background || pd trigger earlier -k backup --no-background \
+             || pd resolve --event backup",
+        ),
+    ] {
+        let mut rig = start();
+        trigger(&rig, service, "backup");
+        rig.ok(&["ack", "backup"]);
+        rig.kill9();
+        assert_eq!(rig.shell(&format!("{commands} --no-background")).status.code(), Some(8));
+        rig.up();
+        trigger(&rig, service, "backup");
+        assert_eq!(statuses(&rig), ["acknowledged"]);
 
-        for _ in 0..2 {
-            let again = rig.shell(&format!("pd trigger again -k backup --service {service}"));
-            assert!(again.status.success(), "{again:?}");
-            assert_eq!(statuses(&rig), ["resolved", "triggered"], "{service}: {resolve}");
-        }
+        flush(&rig);
+        assert_eq!(statuses(&rig), ["triggered"], "{service}: {commands}");
+        let log = rig.ok(&["log", "1"]);
+        assert!(log.contains("the problem had ended and then returned"), "{log}");
     }
 }
 
 #[test]
-fn queued_trigger_pages_although_the_resolves_around_it_are_set_aside() {
-    let rig = overtake_queue(
-        "default",
-        "pd resolve --event backup --no-background || pd trigger again -k backup --no-background \
-         || pd resolve --event backup",
-    );
-
-    flush(&rig);
-    assert_eq!(statuses(&rig), ["resolved", "triggered"]);
-}
-
-#[test]
-fn resolve_that_was_set_aside_never_closes_a_newer_alert_or_another_services() {
-    let rig = overtake_queue("default", "pd resolve --event backup");
-    flush(&rig);
-    rig.ok(&["resolve", "1"]);
-    trigger(&rig, "default", "backup");
-    rig.ok(&["ack", "backup"]);
-    assert!(rig.shell("pd trigger again -k backup").status.success());
-    assert_eq!(statuses(&rig), ["resolved", "acknowledged"]);
-
+fn grouped_incident_pages_when_one_of_its_problems_returns() {
     let mut rig = start();
-    trigger(&rig, "billing", "backup");
-    rig.ok(&["ack", "backup"]);
+    trigger(&rig, "default", "db-1");
+    trigger(&rig, "default", "db-2");
+    rig.ok(&["ack", "db-1"]);
     rig.kill9();
-    assert_eq!(rig.shell("pd resolve --event backup --no-background").status.code(), Some(8));
+    let queued =
+        rig.shell("pd resolve --event db-1 --no-background || pd resolve --event db-2 --no-background");
+    assert_eq!(queued.status.code(), Some(8));
     rig.up();
-    rig.advance_clock(Duration::from_secs(2));
-    trigger(&rig, "default", "backup");
-    assert!(flush(&rig).contains("because it was triggered again"));
-    assert!(rig.shell("pd trigger again -k backup --service billing").status.success());
-    assert_eq!(statuses(&rig), ["acknowledged", "triggered"]);
+    trigger(&rig, "default", "db-1");
+
+    flush(&rig);
+    assert_eq!(statuses(&rig), ["triggered"]);
+    assert_eq!(firing_alerts(&rig, "db-1"), "db-1");
 }
 
 #[test]

@@ -63,6 +63,7 @@ impl OrderChecks {
             let (_, integration) = state.routing_keys.get(&change.routing_key)?;
             let (is_wrong, what) = match change.action {
                 EventAction::Trigger => (!self.opened.contains(key), "swallowed"),
+                _ if change.is_from_queue() => return None,
                 _ if self.ambiguous_resolves.get(key) == Some(&change.number) => return None,
                 _ => (state.open_alert(*integration, key).is_some(), "open"),
             };

@@ -6,9 +6,11 @@ pub(crate) mod change_event;
 pub(crate) mod dry_run;
 pub(crate) mod group;
 mod holds;
+mod late_resolve;
 pub(crate) mod options;
 pub(crate) mod reopen;
 pub(crate) mod replay;
+mod resolve_event;
 pub(crate) mod rule_commands;
 pub(crate) mod rules;
 pub(crate) mod source_order;
@@ -136,6 +138,9 @@ fn apply(
     evaluated: &mut RulesResult,
 ) {
     let service = evaluated.service.clone();
+    if event.action == EventAction::Trigger {
+        late_resolve::record_trigger(draft, integration, &evaluated.dedup_key, event);
+    }
     match (event.action, alert) {
         (EventAction::Trigger, Some(at @ AlertPosition { number, index })) => {
             source_order::record_overlap(draft, at, event);
@@ -173,18 +178,10 @@ fn apply(
             note_assumptions(draft, number, integration, event);
             acknowledgement::acknowledge(draft, number, Agent::Integration(integration));
         }
-        (EventAction::Resolve, Some(at @ AlertPosition { number, index })) => {
-            draft.flush_repeats(number);
-            let is_stale = position == Position::Unknown && source_order::is_stale_resolve(draft, at, event);
-            if is_stale || replay::has_later_trigger(draft, at, event) {
-                replay::page_if_fired_again(draft, at, event);
-                return draft.leave_unapplied(integration, event, Reason::Outdated);
-            }
-            note_assumptions(draft, number, integration, event);
-            // Record when the resolve was accepted. Another intake may still hold an earlier trigger that has not
-            // been read yet, and the resolve must also apply to that trigger.
-            let close = fact::Close { accepted_at: event.accepted_at, address: event.address };
-            resolve_alert(draft, number, index, Agent::Integration(integration), Some(close));
+        (EventAction::Resolve, Some(at)) => resolve_event::apply(draft, integration, (event, position), at),
+        // A trigger that has not been read yet may be newer than a delayed resolve, so that is not remembered.
+        (EventAction::Resolve, None) if late_resolve::created_at(draft, event).is_some() => {
+            draft.leave_unapplied(integration, event, Reason::NoOpenAlert);
         }
         (action @ (EventAction::Acknowledge | EventAction::Resolve), None) => {
             draft.leave_unapplied(integration, event, Reason::NoOpenAlert);

@@ -174,19 +174,19 @@ pub(super) fn page_if_fired_again(draft: &mut Draft, position: AlertPosition, re
     let would_have_closed = resolve.accepted_at >= alert.created_at
         && incident.alerts.iter().filter(|alert| alert.is_open()).count() == 1;
     if would_have_closed {
-        page_again(draft, position);
+        page_again(draft, position, UnacknowledgeReason::FiredAgain);
     }
 }
 
 /// Pages for an alert that was resolved and has fired again, unless its incident is still paging.
-pub(crate) fn page_again(draft: &mut Draft, position: AlertPosition) {
+pub(crate) fn page_again(draft: &mut Draft, position: AlertPosition, reason: UnacknowledgeReason) {
     let Some((incident, alert)) = draft.state.alert(position) else { return };
     let number = incident.number;
     let by = Agent::Integration(alert.integration);
     if incident.status == Status::Acknowledged {
         // A user who acknowledged after the latest trigger already knows that the alert is firing.
         if incident.status_changed_at <= alert.latest_at.plus(CLOCK_SKEW_MAX) {
-            acknowledgement::unacknowledge(draft, number, by, UnacknowledgeReason::FiredAgain);
+            acknowledgement::unacknowledge(draft, number, by, reason);
         }
     } else if incident.escalation.is_out_of_levels() && incident.hold.is_none() {
         escalation::enter_level(draft, number, 1, 0, EscalateReason::Reopened, by);

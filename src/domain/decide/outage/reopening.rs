@@ -114,8 +114,10 @@ pub(super) fn apply(draft: &mut Draft, number: IncidentNumber, reopening: &Reope
             draft.emit(Fact::PagesRecalled { number, reason: CancelReason::Resolved, at: draft.now });
             escalation::enter_level(draft, number, 1, 0, EscalateReason::Reopened, by);
         }
-        Cause::NewTrigger => replay::page_again(draft, position),
-        Cause::StillFiring if is_paging => replay::page_again(draft, position),
+        Cause::NewTrigger => replay::page_again(draft, position, UnacknowledgeReason::FiredAgain),
+        Cause::StillFiring if is_paging => {
+            replay::page_again(draft, position, UnacknowledgeReason::FiredAgain)
+        }
         Cause::StillFiring | Cause::Duplicate => {}
     }
 }

@@ -174,7 +174,10 @@ fn is_intervention(entry: &LogEntry) -> bool {
         | Kind::Snoozed { .. }
         | Kind::Undone { .. }
         | Kind::PolicyChanged { .. }
-        | Kind::Unacknowledged { reason: UnacknowledgeReason::FiredAgain, .. } => true,
+        | Kind::Unacknowledged {
+            reason: UnacknowledgeReason::FiredAgain | UnacknowledgeReason::LateResolve,
+            ..
+        } => true,
         Kind::Reopened { .. } => !matches!(entry.agent, Agent::Service(_)),
         Kind::Escalated { .. } | Kind::Assigned { .. } | Kind::Unacknowledged { .. } => {
             entry.agent.user().is_some()

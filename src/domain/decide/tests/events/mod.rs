@@ -1,5 +1,6 @@
 //! Tests of the rules for events.
 
+mod late_resolve;
 mod orchestrations;
 mod quarantine;
 mod replay;
