@@ -210,7 +210,7 @@ fn format_value(value: &Value) -> String {
     };
     let text = match value {
         // An empty table turns a feature on, as with `grouping = {}`.
-        Value::Object(parts) if parts.is_empty() => "default settings".to_owned(),
+        Value::Object(parts) if parts.is_empty() => "on, with default settings".to_owned(),
         Value::Object(parts) => parts.iter().map(pair).collect::<Vec<_>>().join(" "),
         _ => inline(value),
     };

@@ -79,7 +79,7 @@ fn requesting_a_team_as_a_responder_points_to_its_policies() {
 fn plan_shows_a_value_for_grouping_by_time() {
     assert_contains_all(
         &office().run("pd service set shop --group-by time"),
-        &["grouping: default settings"],
+        &["grouping: on, with default settings"],
     );
 }
 
