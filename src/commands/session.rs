@@ -44,6 +44,8 @@ pub struct Session {
     is_signed_out: bool,
     /// Whether the context has a token, but the command has continued without it.
     pub(super) has_unreadable_token: bool,
+    /// Whether the command was given `--no-background`.
+    pub(super) forbids_background_sender: bool,
     classifier: Classifier,
 }
 
@@ -58,6 +60,7 @@ impl Session {
             warnings: Arc::default(),
             is_signed_out: false,
             has_unreadable_token: false,
+            forbids_background_sender: false,
             classifier: |_| None,
         }
     }
@@ -345,7 +348,8 @@ impl Session {
         self.is_signed_out = target.token.is_none() && !target.is_pagerduty();
         let client = self.new_client(target, RETRY)?;
         let flushed = self.flush(&client).await;
-        if !flushed.can_send() || flushed.retried_later > 0 {
+        let has_unsent_events = !flushed.can_send() || flushed.retried_later > 0;
+        if has_unsent_events && !self.forbids_background_sender {
             // Start a background sender for the remaining events. An earlier sender may no longer be running, for
             // example after a reboot.
             crate::client::spool::retry::start(self);

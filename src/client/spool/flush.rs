@@ -33,6 +33,8 @@ pub struct FlushResult {
     pub outdated: Vec<String>,
     /// The incidents in which a lookup has resolved an alert that was not sent with the resolve's routing key.
     pub resolved_by_lookup: Vec<Incident>,
+    /// The dedup keys of the resolves whose lookup found no incident.
+    pub not_found: Vec<String>,
     /// The resolves that are still unsent, and that a new event would overtake.
     pub skipped_resolves: SkippedResolves,
     /// Whether another process is sending events.
@@ -139,8 +141,12 @@ impl Flush<'_> {
         match delivery {
             Ok(Delivery::Accepted(Outcome::LeftOpen { reason })) => self.reject(id, entry, reason, false)?,
             Ok(Delivery::Accepted(outcome)) => {
-                if let Outcome::Resolved(incident) = outcome {
-                    self.result.resolved_by_lookup.push(*incident);
+                match outcome {
+                    Outcome::Resolved(incident) => self.result.resolved_by_lookup.push(*incident),
+                    Outcome::NotFound => {
+                        self.result.not_found.extend(entry.event["dedup_key"].as_str().map(str::to_owned))
+                    }
+                    Outcome::Done | Outcome::LeftOpen { .. } => {}
                 }
                 let outdated = self.result.skipped_resolves.set_aside_outdated(self.spool, &entry.event)?;
                 self.result.outdated.extend(outdated);

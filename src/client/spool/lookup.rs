@@ -29,6 +29,8 @@ pub struct PendingLookup {
 pub(super) enum Outcome {
     /// There is nothing to report.
     Done,
+    /// No incident has the dedup key. An event rule may have changed it.
+    NotFound,
     /// It has resolved an alert of this incident.
     Resolved(Box<Incident>),
     /// An open incident has the dedup key, but may not be the one that was meant.
@@ -48,6 +50,9 @@ pub(super) async fn resolve_on_any_service(
     let found = incidents::list_with_key(client, key, true).await?;
     if found.incomplete {
         return Err(Error::EventsPending);
+    }
+    if found.items.is_empty() && queued_trigger.is_none() {
+        return Ok(Outcome::NotFound);
     }
     let mut incidents = Vec::new();
     for incident in found.items {
@@ -118,7 +123,7 @@ fn left_open(incidents: &[Typed<Incident>], cause: &str) -> Outcome {
     let still_open: Vec<_> = incidents.iter().map(describe).collect();
     Outcome::LeftOpen {
         reason: format!(
-            "{cause}, so only the default routing key was resolved; not resolved: {}",
+            "{cause}, so the resolve went only to the default routing key; use `pd resolve --event KEY --service NAME`; not resolved: {}",
             still_open.join(", ")
         ),
     }

@@ -69,6 +69,7 @@ pub struct Args {
 }
 
 pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
+    session.forbids_background_sender = args.delivery.no_background;
     let mut result = BulkResult::new(args.dry_run).with_note(args.message.clone());
     if args.bulk.uses_filters() {
         if args.delivery.routing_key.is_some() {

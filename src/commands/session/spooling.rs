@@ -106,6 +106,13 @@ impl Session {
             let service = escape(incident.service.name());
             self.out.note(&format!("a queued resolve closed its alert in #{number} on {service}"));
         }
+        for key in &flushed.not_found {
+            let key = escape(key);
+            self.out.warn(&format!(
+                "no incident has the dedup key {key}, so its queued resolve went only to the default routing key; \
+                 if a rule changes the key, use `pd resolve --event KEY --service NAME`"
+            ));
+        }
         for (name, reason) in &flushed.rejected {
             let name = escape(name);
             let reason = escape(reason);

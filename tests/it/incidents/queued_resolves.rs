@@ -181,6 +181,40 @@ fn queued_resolve_closes_an_alert_whose_earlier_trigger_arrived_late() {
 }
 
 #[test]
+fn queued_resolve_warns_if_no_incident_has_its_dedup_key() {
+    let mut rig = start();
+    rig.ok(&[
+        "rule",
+        "add",
+        "rekey",
+        "--set",
+        "dedup_key=x-{{ dedup_key }}",
+        "--service",
+        "billing",
+        "--yes",
+    ]);
+    trigger(&rig, "billing", "backup");
+    queue_resolve(&mut rig, "backup");
+
+    let report = flush(&rig);
+    assert!(report.contains("no incident has the dedup key backup"), "{report}");
+    assert_eq!(statuses(&rig), ["triggered"]);
+}
+
+#[test]
+fn resolve_with_no_background_starts_no_sender_for_earlier_events() {
+    let mut rig = start();
+    rig.kill9();
+    let queue = rig.shell(
+        "unset PD_NO_BACKGROUND
+        pd resolve --event one --no-background || pd resolve two --no-background || pd spool",
+    );
+
+    let listing = [queue.stdout, queue.stderr].map(|text| String::from_utf8(text).unwrap()).concat();
+    assert!(listing.contains("two") && !listing.contains("process "), "{listing}");
+}
+
+#[test]
 fn queued_resolve_leaves_another_teams_alert_and_says_so() {
     let mut rig = start();
     let setup = rig.shell(
