@@ -20,3 +20,12 @@ next "$checkout" trigger flapping 'the cache is cold' shop-11 critical cache
 ann snooze flapping --for 1h
 event "$checkout" resolve flapping 'the cache is warm' shop-11 critical cache
 event "$checkout" trigger flapping 'the cache is cold again' shop-11 critical cache
+
+# A resolve that arrives after a newer trigger.
+next "$checkout" trigger returning 'the queue is long' mq-2 critical queue
+ann ack returning
+ended_at=$(python3 -c 'import datetime as d; print(d.datetime.now(d.timezone.utc).isoformat(timespec="milliseconds"))')
+pd trigger 'the queue is long again' -k returning --routing-key "$checkout"
+jq -n --arg key "$checkout" '{routing_key: $key, event_action: "resolve", dedup_key: "returning"}' |
+  curl -fsS -o sent -H "PD-Created-At: $ended_at" -d @- http://127.0.0.1:47434/v2/enqueue
+pd log returning | grep 'a delayed resolve' > made
