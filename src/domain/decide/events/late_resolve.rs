@@ -1,20 +1,18 @@
 //! Keeps a resolve that waited in a client's queue from closing an alert that has been triggered since.
 //!
-//! Triggers may have waited too, so the two are compared by when they were created. Only a delayed resolve carries
-//! that time. A wrong clock can therefore never drop a trigger, or a resolve that was sent at once.
+//! Triggers may have waited too, so the two are compared by when they were created. Triggers are always applied, and a
+//! resolve carries that time only if it was delayed. A wrong clock can therefore drop nothing but a delayed resolve.
 
 use std::sync::Arc;
 
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
-use super::replay;
 use crate::decide::draft::Draft;
 use crate::event::source_order::{Mark, SourceOrder};
 use crate::event::{DedupKey, Event};
 use crate::fact::Fact;
 use crate::id::{AlertPosition, IntegrationId};
-use crate::incident::UnacknowledgeReason;
 
 /// Returns when the client created the event, if it has said so and its clock is not far ahead.
 pub(super) fn created_at(draft: &Draft, event: &Event) -> Option<Timestamp> {
@@ -53,15 +51,6 @@ pub(super) fn record_trigger(draft: &mut Draft, integration: IntegrationId, key:
 pub(super) fn was_triggered_after(draft: &Draft, alert: AlertPosition, at: Timestamp) -> bool {
     Triggers::of_alert(draft, alert).is_some_and(|triggers| triggers.created_at > at)
         && !mutants::is(Mutant::LateResolveApplies)
-}
-
-/// Pages again if the alert was already open when its problem ended, so that the newer trigger went unnoticed.
-///
-/// Other open alerts in the incident do not prevent this, because their resolves may be further back in the queue.
-pub(super) fn page_if_returned(draft: &mut Draft, position: AlertPosition, ended_at: Timestamp) {
-    if draft.state.alert(position).is_some_and(|(_, alert)| alert.created_at <= ended_at) {
-        replay::page_again(draft, position, UnacknowledgeReason::LateResolve);
-    }
 }
 
 /// What is known about a dedup key's triggers.

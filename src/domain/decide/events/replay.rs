@@ -170,11 +170,20 @@ pub(super) fn page_if_fired_again(draft: &mut Draft, position: AlertPosition, re
         return;
     }
     draft.flush_repeats(position.number);
-    let Some((incident, alert)) = draft.state.alert(position) else { return };
-    let would_have_closed = resolve.accepted_at >= alert.created_at
-        && incident.alerts.iter().filter(|alert| alert.is_open()).count() == 1;
-    if would_have_closed {
-        page_again(draft, position, UnacknowledgeReason::FiredAgain);
+    page_if_returned(draft, position, resolve.accepted_at, UnacknowledgeReason::FiredAgain);
+}
+
+/// Pages again if the alert was already open when its problem ended, so that its newer trigger went unnoticed.
+///
+/// Other open alerts in the incident do not prevent this, because their resolves may not have been read yet.
+pub(super) fn page_if_returned(
+    draft: &mut Draft,
+    position: AlertPosition,
+    ended_at: Timestamp,
+    reason: UnacknowledgeReason,
+) {
+    if draft.state.alert(position).is_some_and(|(_, alert)| alert.created_at <= ended_at) {
+        page_again(draft, position, reason);
     }
 }
 

@@ -8,6 +8,7 @@ use crate::event::source_order::Position;
 use crate::event::unapplied::Reason;
 use crate::fact;
 use crate::id::{AlertPosition, IntegrationId};
+use crate::incident::UnacknowledgeReason;
 
 pub(super) fn apply(
     draft: &mut Draft,
@@ -18,7 +19,7 @@ pub(super) fn apply(
     draft.flush_repeats(alert.number);
     let created_at = late_resolve::created_at(draft, event);
     if let Some(created_at) = created_at.filter(|at| late_resolve::was_triggered_after(draft, alert, *at)) {
-        late_resolve::page_if_returned(draft, alert, created_at);
+        replay::page_if_returned(draft, alert, created_at, UnacknowledgeReason::LateResolve);
         return draft.leave_unapplied(integration, event, Reason::Outdated);
     }
     let is_stale = position == Position::Unknown && source_order::is_stale_resolve(draft, alert, event);

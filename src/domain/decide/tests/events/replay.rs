@@ -7,7 +7,7 @@ use std::time::Duration;
 use uuid::Uuid;
 
 use crate::analysis::report::slo::{FirstPage, MissCause, first_page};
-use crate::command::{IncidentChange, Operation, StatusChange};
+use crate::command::{IncidentChange, Operation, ServiceChange, StatusChange};
 use crate::decide::input::Input;
 use crate::decide::tests::world::{START, World};
 use crate::event::{DedupKey, EventAction};
@@ -15,6 +15,7 @@ use crate::fact::Fact;
 use crate::id::IncidentNumber;
 use crate::incident::outage_page::{BufferedAlert, OutagePage, OutagePageReport};
 use crate::incident::{LogEntryKind, NotifyOutcome, Status};
+use crate::service::Grouping;
 use crate::system::activity::Activity;
 use crate::user::Channel;
 
@@ -86,6 +87,31 @@ fn acknowledged_alert_pages_again_after_refiring_on_another_server() {
         decide_events(&mut world, &[(REPLAY_B, "trigger", 60), (REPLAY_A, "resolve", 40)]);
         assert_eq!(world.state.incidents[&number].status, status, "acknowledged at {acknowledged_at} s");
     }
+}
+
+#[test]
+fn acknowledged_group_pages_again_although_its_other_resolve_is_replayed_later() {
+    let mut world = after_an_outage();
+    let grouping = ServiceChange { grouping: Some(Some(Grouping::Time(None))), ..ServiceChange::default() };
+    world.accepts(None, Operation::UpdateService { id: world.service, change: Box::new(grouping) });
+    let decide = |world: &mut World, intake, action, key, second| {
+        let event = world.event(action, key, intake, OUTAGE - Duration::from_secs(second));
+        world.decide(&[event]);
+    };
+    decide(&mut world, LIVE, EventAction::Trigger, "disk", 10);
+    decide(&mut world, LIVE, EventAction::Trigger, "load", 11);
+    world.now = START.plus(Duration::from_secs(20));
+    let number = IncidentNumber::new(1);
+    let change = IncidentChange { status: Some(StatusChange::Acknowledged), ..IncidentChange::of(number) };
+    world.accepts(Some("ann"), Operation::UpdateIncidents(vec![change]));
+    world.now = START.plus(OUTAGE);
+
+    decide(&mut world, REPLAY_B, EventAction::Trigger, "disk", 60);
+    decide(&mut world, REPLAY_A, EventAction::Resolve, "disk", 40);
+    decide(&mut world, REPLAY_A, EventAction::Resolve, "load", 41);
+
+    assert_eq!((world.state.incidents_total, world.state.open_alerts.len()), (1, 1));
+    assert_eq!(world.state.incidents[&number].status, Status::Triggered);
 }
 
 #[test]
