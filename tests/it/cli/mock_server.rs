@@ -11,7 +11,7 @@ use axum::http::StatusCode;
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post, put};
-use pd_kit::rig::poll;
+use pd_kit::rig::reserve_port;
 use serde_json::{Value, json};
 use tokio::net::TcpSocket;
 use tokio::task::JoinHandle;
@@ -48,16 +48,6 @@ pub(super) struct MockServer {
 enum ListenerState {
     Closed(TcpSocket),
     Listening(JoinHandle<()>),
-}
-
-/// Binds a port without listening.
-fn reserve_port(address: SocketAddr) -> TcpSocket {
-    let socket = TcpSocket::new_v4().unwrap();
-    socket.set_reuseaddr(true).unwrap();
-    // The port may still be in use, so retry. If another test is spawning a child process, the child holds a copy
-    // of the old listener until it calls `exec`.
-    assert!(poll(Duration::from_secs(30), || socket.bind(address).is_ok()), "cannot bind {address}");
-    socket
 }
 
 impl MockServer {

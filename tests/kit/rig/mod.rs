@@ -155,15 +155,10 @@ impl Rig {
         }
     }
 
-    /// Binds the address of a server that has just exited, without listening. Connections are still refused, but the
-    /// kernel no longer offers the port to a program that asks for any free one.
+    /// Reserves the address of a server that has just exited.
     fn reserve_port(&mut self) {
         let Some(address) = self.address.as_ref().filter(|_| self.reserved_port.is_none()) else { return };
-        let address: SocketAddr = address.parse().unwrap();
-        let socket = TcpSocket::new_v4().unwrap();
-        socket.set_reuseaddr(true).unwrap();
-        socket.bind(address).unwrap_or_else(|error| panic!("cannot reserve {address}: {error}"));
-        self.reserved_port = Some(socket);
+        self.reserved_port = Some(reserve_port(address.parse().unwrap()));
     }
 
     /// Replaces the configuration. Takes effect at the next start.
@@ -566,6 +561,16 @@ pub fn event(routing_key: &str, action: &str, dedup_key: &str) -> Value {
         "dedup_key": dedup_key,
         "payload": { "summary": format!("disk of {dedup_key} is full"), "source": dedup_key, "severity": "critical" },
     })
+}
+
+/// Binds an address without listening. Connections are still refused, but the kernel no longer offers the port to a
+/// program that asks for any free one.
+pub fn reserve_port(address: SocketAddr) -> TcpSocket {
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.set_reuseaddr(true).unwrap();
+    // If another test is spawning a child process, the child holds a copy of the old listener until it calls `exec`.
+    assert!(poll(Duration::from_secs(30), || socket.bind(address).is_ok()), "cannot reserve {address}");
+    socket
 }
 
 /// Polls `condition` until it is true. Returns `false` if that takes longer than `limit`.
