@@ -349,7 +349,7 @@ impl Session {
         let client = self.new_client(target, RETRY)?;
         let flushed = self.flush(&client).await;
         let has_unsent_events = !flushed.can_send() || flushed.retried_later > 0;
-        if has_unsent_events && !self.forbids_background_sender {
+        if has_unsent_events {
             // Start a background sender for the remaining events. An earlier sender may no longer be running, for
             // example after a reboot.
             crate::client::spool::retry::start(self);

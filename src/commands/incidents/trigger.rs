@@ -1,5 +1,6 @@
 //! `pd trigger`: triggers an incident by sending an event.
 
+use pd_base::time::Timestamp;
 use pd_client::spool::PendingLookup;
 use pd_client::{Client, events};
 use pd_wire::event::{Enqueue, EventResponse, Image, Link};
@@ -207,9 +208,10 @@ pub(crate) async fn send_or_spool(
     lookup: Option<PendingLookup>,
     delivery: &DeliveryArgs,
 ) -> anyhow::Result<(Exit, Value)> {
+    session.forbids_background_sender = delivery.no_background;
     let created_at = session.now();
     let flushed = session.flush(client).await;
-    if flushed.retried_later > 0 && !delivery.no_background {
+    if flushed.retried_later > 0 {
         spool::retry::start(session);
     }
     let id = session.fresh_key();
@@ -218,7 +220,7 @@ pub(crate) async fn send_or_spool(
             Ok(response) => {
                 session.record_sent(&event, flushed.skipped_resolves);
                 if let Some(lookup) = lookup {
-                    spool_lookup(session, client, event, lookup, &id, delivery).await?;
+                    spool_lookup(session, client, event, lookup, &id, created_at, delivery).await?;
                 }
                 return Ok((Exit::Ok, response));
             }
@@ -244,7 +246,7 @@ pub(crate) async fn send_or_spool(
     let key = EventHead::from_event(&event).dedup_key;
     let awaits_token = session.has_unreadable_token && event.get(events::SERVICE_FIELD).is_some();
     session.spool_event(client, event, lookup, &id, created_at).await?;
-    let later = if delivery.no_background || !spool::retry::start(session) {
+    let later = if !spool::retry::start(session) {
         "pd will send it when you run `pd spool flush` or any other command that reaches the server"
     } else if awaits_token {
         "pd will send it as soon as the token can be read (check with `pd spool`)"
@@ -268,6 +270,7 @@ async fn spool_lookup(
     event: Value,
     lookup: PendingLookup,
     id: &str,
+    created_at: Timestamp,
     delivery: &DeliveryArgs,
 ) -> anyhow::Result<()> {
     let problem = "the incident could not be looked up; if it is on another service";
@@ -276,10 +279,8 @@ async fn spool_lookup(
         return Ok(());
     }
     let lookup = PendingLookup { is_event_sent: true, ..lookup };
-    session.spool_event(client, event, Some(lookup), id, session.now()).await?;
-    if !delivery.no_background {
-        spool::retry::start(session);
-    }
+    session.spool_event(client, event, Some(lookup), id, created_at).await?;
+    spool::retry::start(session);
     session.out.warn(&format!("{problem}, pd will resolve its alert later (check with `pd spool`)"));
     Ok(())
 }

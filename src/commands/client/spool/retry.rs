@@ -43,7 +43,7 @@ impl Retry {
 
 /// Starts the background process if necessary. Returns whether it is running.
 pub(crate) fn start(session: &Session) -> bool {
-    if env("PD_NO_BACKGROUND").is_some() {
+    if session.forbids_background_sender || env("PD_NO_BACKGROUND").is_some() {
         return false;
     }
     let (Ok(spool), Ok(sender)) = (session.spool(), sender_id(session)) else { return false };
