@@ -222,18 +222,9 @@ pub async fn enqueue(client: &Client, id: &str, event: &Value) -> Result<Value, 
     enqueue_dated(client, id, event, None).await
 }
 
-/// Like [`enqueue`], but for a resolve that has waited since `created_at`. The server ignores it if its alert has been
-/// triggered since.
-pub(crate) async fn enqueue_late_resolve(
-    client: &Client,
-    id: &str,
-    resolve: &Value,
-    created_at: Timestamp,
-) -> Result<Value, Error> {
-    enqueue_dated(client, id, resolve, Some(created_at)).await
-}
-
-async fn enqueue_dated(
+/// Like [`enqueue`], but says when the event was created. The server ignores a resolve whose alert has been triggered
+/// since then.
+pub(crate) async fn enqueue_dated(
     client: &Client,
     id: &str,
     event: &Value,

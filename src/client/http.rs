@@ -11,6 +11,7 @@ use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, FROM, USER_AGENT};
 use pd_base::backoff::Backoff;
 use pd_base::clock::{SharedClock, within};
 use pd_base::ids::SharedIds;
+use pd_base::time::Timestamp;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use url::Url;
@@ -215,7 +216,7 @@ impl Client {
             } else {
                 self.timeouts.attempt.min(remaining.max(FIRST_PAUSE_MAX) + request.requested_wait())
             };
-            let error = match self.send_to_any(&request, limit).await {
+            let error = match self.send_to_any(&mut request, first_sent_at, limit).await {
                 Ok(response) => {
                     if let Some(saved) = &self.saved {
                         saved.add(&request, &response.body);
@@ -229,15 +230,16 @@ impl Client {
             if self.clock.monotonic() - started + pause >= self.timeouts.total {
                 return Err(error);
             }
-            // The event is now late, so another machine's trigger may get ahead of it.
-            if request.event_id.is_some() && request.created_at.is_none() {
-                request.to_mut().created_at = Some(first_sent_at);
-            }
             self.clock.sleep(pause).await;
         }
     }
 
-    async fn send_to_any(&self, request: &Request, limit: Duration) -> Result<Response, Failure> {
+    async fn send_to_any(
+        &self,
+        request: &mut Cow<'_, Request>,
+        first_sent_at: Timestamp,
+        limit: Duration,
+    ) -> Result<Response, Failure> {
         let mut last = None;
         for base in &self.target.urls {
             // A command may have to wait for a failover, so the last server gets the full attempt timeout. Events
@@ -248,6 +250,10 @@ impl Client {
             match self.send_to(base, request, limit).await {
                 Err(failure) if failure.retry => last = Some(failure),
                 result => return result,
+            }
+            // The event is now late, so another machine's trigger may get ahead of it.
+            if request.event_id.is_some() && request.created_at.is_none() {
+                request.to_mut().created_at = Some(first_sent_at);
             }
         }
         Err(last.expect("a target has at least one URL"))

@@ -236,7 +236,7 @@ async fn deliver(
     let is_sent = entry.pending_lookup.as_ref().is_some_and(|lookup| lookup.is_event_sent);
     if !is_outdated && !is_sent {
         if entry.event["event_action"] == "resolve" {
-            events::enqueue_late_resolve(client, event_id, &entry.event, entry.spooled_at).await?;
+            events::enqueue_dated(client, event_id, &entry.event, Some(entry.spooled_at)).await?;
         } else {
             skipped.send_ahead(client, event_id, &entry.event).await?;
         }

@@ -97,7 +97,7 @@ async fn send_to(
 ) -> Result<(), Error> {
     let mut event = json!({"event_action": "resolve", "dedup_key": resolve.event["dedup_key"]});
     destination.set_on(&mut event);
-    events::enqueue_late_resolve(client, &format!("{event_id}-2"), &event, resolve.spooled_at).await?;
+    events::enqueue_dated(client, &format!("{event_id}-2"), &event, Some(resolve.spooled_at)).await?;
     Ok(())
 }
 

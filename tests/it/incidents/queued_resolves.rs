@@ -1,5 +1,7 @@
 //! `pd resolve KEY` while the server is down. Its incident is looked up only once the server is back.
 
+use std::net::TcpListener;
+use std::process::Stdio;
 use std::time::Duration;
 
 use pd_kit::rig::Rig;
@@ -178,6 +180,26 @@ fn queued_resolve_closes_an_alert_whose_earlier_trigger_arrived_late() {
 
     flush(&rig);
     assert_eq!(statuses(&rig), ["resolved"]);
+}
+
+#[test]
+fn resolve_that_fails_over_leaves_an_alert_that_was_triggered_meanwhile() {
+    let rig = start();
+    trigger(&rig, "default", "backup");
+    let frozen = TcpListener::bind("127.0.0.1:0").unwrap();
+    let urls = format!("http://{},{}", frozen.local_addr().unwrap(), rig.url());
+    let mut command = rig.command();
+    command.env("PD_URL", urls).env("PD_ROUTING_KEY", &rig.context().routing_key);
+    command.args(["resolve", "--event", "backup", "--timeout", "5m"]);
+    let resolve = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+
+    let connection = frozen.accept().unwrap();
+    trigger(&rig, "default", "backup");
+    drop(connection);
+
+    let output = resolve.wait_with_output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    assert_eq!(statuses(&rig), ["triggered"]);
 }
 
 #[test]
