@@ -350,7 +350,7 @@ pub enum UnacknowledgeReason {
     /// A more severe event ended a snooze or an outsider's acknowledgment, or the reminder about such an event
     /// reached no one. Since format 8.
     UrgencyRaised,
-    /// A resolve from a client's queue showed that the alert had recovered before its latest trigger. Since format 8.
+    /// A delayed resolve showed that the problem had ended before the incident's latest trigger. Since format 8.
     LateResolve,
 }
 

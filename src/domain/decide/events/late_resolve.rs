@@ -1,18 +1,20 @@
-//! Keeps a resolve that waited in a client's queue from closing an alert that has been triggered since.
+//! Keeps a delayed resolve from closing an alert that has been triggered since.
 //!
 //! Triggers may have waited too, so the two are compared by when they were created. Triggers are always applied, and a
-//! resolve carries that time only if it was delayed. A wrong clock can therefore drop nothing but a delayed resolve.
+//! resolve carries that time only if it seems delayed. A wrong clock can therefore drop a resolve, but never a trigger.
 
 use std::sync::Arc;
 
 use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
+use super::replay;
 use crate::decide::draft::Draft;
 use crate::event::source_order::{Mark, SourceOrder};
 use crate::event::{DedupKey, Event};
 use crate::fact::Fact;
-use crate::id::{AlertPosition, IntegrationId};
+use crate::id::{AlertPosition, IncidentNumber, IntegrationId};
+use crate::incident::UnacknowledgeReason;
 
 /// Returns when the client created the event, if it has said so and its clock is not far ahead.
 pub(super) fn created_at(draft: &Draft, event: &Event) -> Option<Timestamp> {
@@ -51,6 +53,27 @@ pub(super) fn record_trigger(draft: &mut Draft, integration: IntegrationId, key:
 pub(super) fn was_triggered_after(draft: &Draft, alert: AlertPosition, at: Timestamp) -> bool {
     Triggers::of_alert(draft, alert).is_some_and(|triggers| triggers.created_at > at)
         && !mutants::is(Mutant::LateResolveApplies)
+}
+
+/// Pages again if a delayed resolve has left only alerts that joined the incident after it was created. Had it arrived
+/// in time, the incident would have closed, and those alerts would have opened a new one.
+pub(super) fn page_if_only_newer_alerts_remain(
+    draft: &mut Draft,
+    number: IncidentNumber,
+    ended_at: Timestamp,
+) {
+    let Some(incident) = draft.open_incident(number) else { return };
+    let mut newest = None;
+    for (index, alert) in (0..).zip(incident.alerts.iter()).filter(|(_, alert)| alert.is_open()) {
+        let position = AlertPosition { number, index };
+        if alert.created_at <= ended_at || !was_triggered_after(draft, position, ended_at) {
+            return;
+        }
+        newest = Some(position);
+    }
+    if let Some(newest) = newest {
+        replay::page_again(draft, newest, UnacknowledgeReason::LateResolve);
+    }
 }
 
 /// What is known about a dedup key's triggers.

@@ -34,4 +34,7 @@ pub(super) fn apply(
         .is_none()
         .then_some(fact::Close { accepted_at: event.accepted_at, address: event.address });
     resolve_alert(draft, alert.number, alert.index, Agent::Integration(integration), close);
+    if let Some(created_at) = created_at {
+        late_resolve::page_if_only_newer_alerts_remain(draft, alert.number, created_at);
+    }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::command::Operation;
+use crate::command::{Operation, ServiceChange};
 use crate::decide::input::Input;
 use crate::decide::tests::script_steps::rule;
 use crate::decide::tests::world::{START, World};
@@ -11,21 +11,24 @@ use crate::event::EventAction;
 use crate::event::options::EventOptions;
 use crate::event::rule::RuleScope;
 use crate::evolve::snapshot;
+use crate::service::Grouping;
 
 const STEP: Duration = Duration::from_secs(10);
 
 /// Runs the steps ten seconds apart, numbered from 1. `+` is a trigger, `-` a resolve and `a` an acknowledgment. A
-/// number is the time at which the client created the event, counted in steps. `.` lets a step pass.
+/// number is the time at which the client created the event, counted in steps. `.` lets a step pass. A prefix such as
+/// `x:` selects another dedup key.
 fn run(world: &mut World, steps: &str) -> Vec<&'static str> {
     for step in steps.split(' ') {
         world.now = world.now.plus(STEP);
+        let (key, step) = step.split_once(':').unwrap_or(("k", step));
         let (action, created) = match step.split_at(1) {
             ("+", created) => (EventAction::Trigger, created),
             ("-", created) => (EventAction::Resolve, created),
             ("a", created) => (EventAction::Acknowledge, created),
             _ => continue,
         };
-        let Input::Event(mut event) = world.event(action, "k", 1, Duration::ZERO) else { unreachable!() };
+        let Input::Event(mut event) = world.event(action, key, 1, Duration::ZERO) else { unreachable!() };
         let created_at = created.parse().ok().map(|steps| START.plus(STEP * steps));
         event.options = Some(Arc::new(EventOptions { created_at, ..EventOptions::default() }));
         world.decide(&[Input::Event(event)]);
@@ -67,6 +70,26 @@ fn late_resolve_ends_an_acknowledgment_from_before_the_problem_returned() {
         (". + a + -1", "acknowledged"),
     ] {
         assert_eq!(run(&mut World::new(), steps), [expected], "{steps}");
+    }
+}
+
+#[test]
+fn late_resolve_pages_for_an_alert_that_would_have_opened_a_new_group() {
+    for (steps, expected) in [
+        ("+ a . x:+ -3", "triggered"),
+        ("+ y:+ a . x:+ -4 y:-4", "triggered"),
+        // The group has never been empty.
+        ("+ y:+ a . x:+ -4", "acknowledged"),
+        ("+ a x:+ . -4", "acknowledged"),
+        ("+ a . . x:+3 -4", "acknowledged"),
+        ("+ a . x:+ -", "acknowledged"),
+        // The responder has seen the new alert.
+        ("+ . x:+ a -2", "acknowledged"),
+    ] {
+        let mut world = World::new();
+        let change = ServiceChange { grouping: Some(Some(Grouping::Time(None))), ..ServiceChange::default() };
+        world.accepts(None, Operation::UpdateService { id: world.service, change: Box::new(change) });
+        assert_eq!(run(&mut world, steps), [expected], "{steps}");
     }
 }
 
