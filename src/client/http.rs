@@ -363,6 +363,8 @@ impl Client {
             }
             if let Some(created_at) = request.created_at {
                 call = call.header(pd_wire::event::CREATED_AT_HEADER, created_at.to_iso_millis());
+            } else if request.event_id.is_some() {
+                call = call.header(pd_wire::event::SENT_AT_HEADER, self.clock.now().to_iso_millis());
             }
         }
         if let Some(id) = &request.event_id {

@@ -206,6 +206,10 @@ pub struct ServiceMatch {
 /// not close an alert that has been triggered since.
 pub const CREATED_AT_HEADER: &str = "pd-created-at";
 
+/// The request header that says when the client sent an event that has no [`CREATED_AT_HEADER`]. It takes that header's
+/// place if the request was held up, for example at a frozen server.
+pub const SENT_AT_HEADER: &str = "pd-sent-at";
+
 /// The response to an event, which contains either its dedup key or the reasons why it was rejected.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct EventResponse {

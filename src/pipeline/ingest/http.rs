@@ -16,10 +16,11 @@ use http_body_util::BodyExt as _;
 use pd_base::clock::{is_timeout, within};
 use pd_base::time::Timestamp;
 use pd_domain::event::routing_key::RoutingKey;
+use pd_domain::event::source_order::was_delayed;
 use pd_sources::events_v2::{self, EVENT_BYTES_MAX, EVENT_BYTES_READ};
 use pd_wire::endpoint::DRY_RUN_PREFIX;
 use pd_wire::endpoints::{PING_HEARTBEAT, SEND_EVENT};
-use pd_wire::event::{CREATED_AT_HEADER, EventResponse};
+use pd_wire::event::{CREATED_AT_HEADER, EventResponse, SENT_AT_HEADER};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::events::{EventIntake, IncomingEvent, InvalidEvent, RejectReason};
@@ -28,6 +29,7 @@ use super::{IngestError, heartbeat, with_buffered_header};
 
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 const CREATED_AT: HeaderName = HeaderName::from_static(CREATED_AT_HEADER);
+const SENT_AT: HeaderName = HeaderName::from_static(SENT_AT_HEADER);
 const ROUTING_KEY: HeaderName = HeaderName::from_static("x-routing-key");
 /// Number of bytes reserved for a body before any of it arrives.
 const FIRST_BYTES: usize = 4 << 10;
@@ -111,7 +113,9 @@ impl EventIntake {
         // Ignore a malformed idempotency key or time instead of rejecting the event.
         let sent_as = headers.get(IDEMPOTENCY_KEY).and_then(|id| id.to_str().ok());
         let sent_as = sent_as.map(str::trim).filter(|id| !id.is_empty()).map(str::to_owned);
-        let created_at = headers.get(CREATED_AT).and_then(|time| Timestamp::parse(time.to_str().ok()?));
+        let time_in = |name| Timestamp::parse(headers.get(name)?.to_str().ok()?);
+        let created_at = time_in(CREATED_AT)
+            .or_else(|| time_in(SENT_AT).filter(|sent_at| was_delayed(*sent_at, self.deps.clock.now())));
         let charset = charset(headers);
         self.accept(&IncomingEvent { body, routing_key, charset, idempotency_key: sent_as, created_at }).await
     }

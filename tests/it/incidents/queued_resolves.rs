@@ -1,6 +1,6 @@
 //! `pd resolve KEY` while the server is down. Its incident is looked up only once the server is back.
 
-use std::net::TcpListener;
+use std::net::{TcpListener, TcpStream};
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -196,6 +196,31 @@ fn resolve_that_fails_over_leaves_an_alert_that_was_triggered_meanwhile() {
     let connection = frozen.accept().unwrap();
     trigger(&rig, "default", "backup");
     drop(connection);
+
+    let output = resolve.wait_with_output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    assert_eq!(statuses(&rig), ["triggered"]);
+}
+
+#[test]
+fn resolve_that_waited_at_a_frozen_server_leaves_an_alert_that_was_triggered_meanwhile() {
+    let rig = start();
+    trigger(&rig, "default", "backup");
+    let frozen = TcpListener::bind("127.0.0.1:0").unwrap();
+    let mut command = rig.command();
+    command.env("PD_URL", format!("http://{}", frozen.local_addr().unwrap()));
+    command.env("PD_ROUTING_KEY", &rig.context().routing_key);
+    command.args(["resolve", "--event", "backup", "--timeout", "5m", "--no-spool"]);
+    let resolve = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let (mut client, _) = frozen.accept().unwrap();
+    client.peek(&mut [0]).unwrap();
+
+    rig.advance_clock(Duration::from_secs(10));
+    trigger(&rig, "default", "backup");
+    let mut server = TcpStream::connect(&rig.context().address).unwrap();
+    let (mut request, mut forwarded) = (client.try_clone().unwrap(), server.try_clone().unwrap());
+    std::thread::spawn(move || std::io::copy(&mut request, &mut forwarded));
+    std::thread::spawn(move || std::io::copy(&mut server, &mut client));
 
     let output = resolve.wait_with_output().unwrap();
     assert!(output.status.success(), "{output:?}");
