@@ -15,6 +15,7 @@ use serde_json::Value;
 use super::error::Error;
 use super::http::Client;
 use super::names::{self, NameMatch};
+use super::request::EventTime;
 use super::request::Request;
 use super::typed::Typed;
 
@@ -219,24 +220,24 @@ async fn find_service(client: &Client, name: &str) -> Result<(String, Integratio
 /// # Errors
 /// Returns an error if the request fails or the server rejects the event.
 pub async fn enqueue(client: &Client, id: &str, event: &Value) -> Result<Value, Error> {
-    enqueue_dated(client, id, event, None).await
+    enqueue_dated(client, id, event, EventTime::New(client.clock().now())).await
 }
 
-/// Like [`enqueue`], but says when the event was created. The server ignores a resolve whose alert has been triggered
-/// since then.
+/// Like [`enqueue`], for an event that was created earlier. The server ignores a delayed resolve whose alert has been
+/// triggered since then.
 pub(crate) async fn enqueue_dated(
     client: &Client,
     id: &str,
     event: &Value,
-    created_at: Option<Timestamp>,
+    time: EventTime,
 ) -> Result<Value, Error> {
     if let Some(key) = event["heartbeat"].as_str() {
         return ping(client, key, event).await;
     }
     // Even a new trigger says when it was created, because a frozen server may accept it much later.
-    let created_at = created_at.or_else(|| Timestamp::parse(event["payload"]["timestamp"].as_str()?));
+    let triggered_at = event["payload"]["timestamp"].as_str().and_then(Timestamp::parse);
     let request = Request {
-        created_at,
+        event_time: Some(triggered_at.map_or(time, EventTime::Dated)),
         repeatable: true,
         event_id: Some(id.to_owned()),
         ..request(client, event).await?

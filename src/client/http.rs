@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,13 +11,12 @@ use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, FROM, USER_AGENT};
 use pd_base::backoff::Backoff;
 use pd_base::clock::{SharedClock, within};
 use pd_base::ids::SharedIds;
-use pd_base::time::Timestamp;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use url::Url;
 
 use super::error::Error;
-use super::request::Request;
+use super::request::{EventTime, Request};
 use super::response::{BodyError, connection_error, read_body, retry_after, root_cause};
 use super::response_cache::SavedResponses;
 use super::target::{ServerKind, Target};
@@ -80,6 +79,8 @@ pub struct Client {
     ids: SharedIds,
     saved: Option<Arc<SavedResponses>>,
     grafana_url: Option<Url>,
+    /// The index of the URL that responded last. Starting there saves each request from waiting for a frozen server.
+    responding_url: Arc<AtomicUsize>,
     pub(super) warnings: Arc<ResponseWarnings>,
 }
 
@@ -132,6 +133,7 @@ impl Client {
             chosen_retry: None,
             saved: None,
             grafana_url: None,
+            responding_url: Arc::default(),
             warnings: Arc::default(),
         })
     }
@@ -205,7 +207,6 @@ impl Client {
             return Ok(Response { status: 200, body, url: self.target.display_urls() });
         }
         let started = self.clock.monotonic();
-        let first_sent_at = self.clock.now();
         let mut request = Cow::Borrowed(request);
         let mut backoff = Backoff::new(FIRST_PAUSE_MAX, PAUSE_MAX);
         loop {
@@ -216,7 +217,7 @@ impl Client {
             } else {
                 self.timeouts.attempt.min(remaining.max(FIRST_PAUSE_MAX) + request.requested_wait())
             };
-            let error = match self.send_to_any(&mut request, first_sent_at, limit).await {
+            let error = match self.send_to_any(&mut request, limit).await {
                 Ok(response) => {
                     if let Some(saved) = &self.saved {
                         saved.add(&request, &response.body);
@@ -237,23 +238,35 @@ impl Client {
     async fn send_to_any(
         &self,
         request: &mut Cow<'_, Request>,
-        first_sent_at: Timestamp,
         limit: Duration,
     ) -> Result<Response, Failure> {
         let mut last = None;
-        for base in &self.target.urls {
+        let urls = &self.target.urls;
+        let first = self.responding_url.load(Ordering::Relaxed);
+        for (tried, index) in (first..urls.len()).chain(0..first).enumerate() {
+            let base = &urls[index];
             // A command may have to wait for a failover, so the last server gets the full attempt timeout. Events
             // do not get the extra time, because they can be spooled instead. A request without a token is an
             // event.
-            let is_last = self.target.urls.last() == Some(base);
+            let is_last = tried + 1 == urls.len();
             let limit = if is_last && request.with_token { self.timeouts.attempt } else { limit };
-            match self.send_to(base, request, limit).await {
-                Err(failure) if failure.retry => last = Some(failure),
-                result => return result,
+            let mut result = self.send_to(base, request, limit).await;
+            if let Some(time @ EventTime::New(_)) = request.event_time
+                && matches!(&result, Err(Failure { error: Error::Unavailable { status: 408, .. }, .. }))
+            {
+                request.to_mut().event_time = time.after_expiry(self.clock.now());
+                result = self.send_to(base, request, limit).await;
             }
-            // The event is now late, so another machine's trigger may get ahead of it.
-            if request.event_id.is_some() && request.created_at.is_none() {
-                request.to_mut().created_at = Some(first_sent_at);
+            match result {
+                Err(failure) if failure.retry => last = Some(failure),
+                Err(failure) => return Err(failure),
+                Ok(response) => {
+                    self.responding_url.store(index, Ordering::Relaxed);
+                    return Ok(response);
+                }
+            }
+            if let Some(time) = request.event_time {
+                request.to_mut().event_time = Some(time.after_failure());
             }
         }
         Err(last.expect("a target has at least one URL"))
@@ -361,10 +374,8 @@ impl Client {
             if let Some(key) = &request.key {
                 call = call.header("Idempotency-Key", key);
             }
-            if let Some(created_at) = request.created_at {
-                call = call.header(pd_wire::event::CREATED_AT_HEADER, created_at.to_iso_millis());
-            } else if request.event_id.is_some() {
-                call = call.header(pd_wire::event::SENT_AT_HEADER, self.clock.now().to_iso_millis());
+            if let Some((name, time)) = request.event_time.map(EventTime::header) {
+                call = call.header(name, time);
             }
         }
         if let Some(id) = &request.event_id {

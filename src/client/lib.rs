@@ -34,7 +34,7 @@ mod typed;
 
 pub use error::Error;
 pub use http::{Client, Response, ResponseWarnings, Timeouts};
-pub use request::Request;
+pub use request::{EventTime, Request};
 pub use routing_key_filter::RoutingKeyFilter;
 pub use target::{Secret, ServerKind, Target};
 pub use typed::{Listed, Typed};

@@ -38,6 +38,7 @@ pub struct Session {
     pub global: Global,
     pub out: Output,
     clock: SharedClock,
+    pub(super) started_at: Timestamp,
     ids: SharedIds,
     warnings: Arc<pd_client::ResponseWarnings>,
     /// Whether requests were made without a token.
@@ -52,10 +53,12 @@ pub struct Session {
 impl Session {
     pub fn new(global: Global) -> Self {
         let out = Output::new(global.output_options());
+        let clock: SharedClock = Arc::new(SystemClock::new());
         Self {
             global,
             out,
-            clock: Arc::new(SystemClock::new()),
+            started_at: clock.now(),
+            clock,
             ids: Arc::new(SystemIds),
             warnings: Arc::default(),
             is_signed_out: false,

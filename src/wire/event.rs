@@ -206,9 +206,9 @@ pub struct ServiceMatch {
 /// not close an alert that has been triggered since.
 pub const CREATED_AT_HEADER: &str = "pd-created-at";
 
-/// The request header that says when the client sent an event that has no [`CREATED_AT_HEADER`]. It takes that header's
-/// place if the request was held up, for example at a frozen server.
-pub const SENT_AT_HEADER: &str = "pd-sent-at";
+/// The request header that says until when an event may be accepted as new. After that time, the server responds with 408,
+/// so that a request that has waited at a frozen server cannot take effect after its client has moved on.
+pub const EXPIRES_AT_HEADER: &str = "pd-expires-at";
 
 /// The response to an event, which contains either its dedup key or the reasons why it was rejected.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
@@ -264,6 +264,12 @@ impl EventResponse {
     /// The 503 response, sent if the event cannot be stored right now. The client should retry later.
     pub fn unavailable(errors: Vec<String>) -> Self {
         Self::rejected("retry later", "Event could not be stored; please retry later", errors)
+    }
+
+    /// The 408 response, sent if the time in [`EXPIRES_AT_HEADER`] has passed.
+    pub fn expired() -> Self {
+        let errors = vec!["the request expired; send it again with PD-Created-At instead".to_owned()];
+        Self::rejected("retry later", "Event arrived too late", errors)
     }
 
     fn rejected(status: &str, message: &str, errors: Vec<String>) -> Self {

@@ -8,6 +8,7 @@ use pd_wire::rest::incident::Incident;
 use super::lookup::{self, Outcome};
 use super::overtaking::{self, SkippedResolves};
 use super::{Entry, Error, Spool};
+use crate::request::EventTime;
 use crate::{Client, events};
 
 #[derive(Debug, Default)]
@@ -236,9 +237,9 @@ async fn deliver(
     let is_sent = entry.pending_lookup.as_ref().is_some_and(|lookup| lookup.is_event_sent);
     if !is_outdated && !is_sent {
         if entry.event["event_action"] == "resolve" {
-            events::enqueue_dated(client, event_id, &entry.event, Some(entry.spooled_at)).await?;
+            events::enqueue_dated(client, event_id, &entry.event, EventTime::Dated(entry.spooled_at)).await?;
         } else {
-            skipped.send_ahead(client, event_id, &entry.event).await?;
+            skipped.send_ahead(client, event_id, &entry.event, entry.spooled_at).await?;
         }
     }
     let Some(pending) = &entry.pending_lookup else {

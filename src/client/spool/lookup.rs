@@ -13,6 +13,7 @@ use serde_json::json;
 
 use super::Entry;
 use crate::events::{self, Destination};
+use crate::request::EventTime;
 use crate::{Client, Error, RoutingKeyFilter, Typed, incidents};
 
 /// Marks a queued resolve whose incident could not be looked up, and may therefore be on any service.
@@ -97,7 +98,8 @@ async fn send_to(
 ) -> Result<(), Error> {
     let mut event = json!({"event_action": "resolve", "dedup_key": resolve.event["dedup_key"]});
     destination.set_on(&mut event);
-    events::enqueue_dated(client, &format!("{event_id}-2"), &event, Some(resolve.spooled_at)).await?;
+    events::enqueue_dated(client, &format!("{event_id}-2"), &event, EventTime::Dated(resolve.spooled_at))
+        .await?;
     Ok(())
 }
 

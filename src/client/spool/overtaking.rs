@@ -2,11 +2,13 @@
 
 use std::sync::atomic::Ordering;
 
+use pd_base::time::Timestamp;
 use serde_json::{Value, json};
 
 use super::{Entry, Error, PendingLookup, Spool};
 use crate::Client;
 use crate::events::{self, Destination};
+use crate::request::EventTime;
 
 /// The resolves that a flush did not send, with the IDs of their files.
 #[derive(Debug, Default)]
@@ -34,9 +36,16 @@ impl SkippedResolves {
     ///
     /// # Errors
     /// Fails in the same way as [`events::enqueue`].
-    pub async fn send_ahead(&self, client: &Client, id: &str, event: &Value) -> Result<Value, crate::Error> {
+    pub async fn send_ahead(
+        &self,
+        client: &Client,
+        id: &str,
+        event: &Value,
+        created_at: Timestamp,
+    ) -> Result<Value, crate::Error> {
         let Some(destination) = Destination::of(event).filter(|_| event["event_action"] == "trigger") else {
-            return events::enqueue(client, id, event).await;
+            let time = EventTime::at(created_at, client.clock().now());
+            return events::enqueue_dated(client, id, event, time).await;
         };
         let found = self.find_resolve_for(client, &event["dedup_key"], &destination).await;
         if let Ok(Some(resolve_id)) = found {

@@ -209,14 +209,15 @@ pub(crate) async fn send_or_spool(
     delivery: &DeliveryArgs,
 ) -> anyhow::Result<(Exit, Value)> {
     session.forbids_background_sender = delivery.no_background;
-    let created_at = session.now();
+    // A resolve may already have waited for a lookup. Other events may have waited for a job, and date from its end.
+    let created_at = if event["event_action"] == "resolve" { session.started_at } else { session.now() };
     let flushed = session.flush(client).await;
     if flushed.retried_later > 0 {
         spool::retry::start(session);
     }
     let id = session.fresh_key();
     let reason = if flushed.can_send() {
-        match flushed.skipped_resolves.send_ahead(client, &id, &event).await {
+        match flushed.skipped_resolves.send_ahead(client, &id, &event, created_at).await {
             Ok(response) => {
                 session.record_sent(&event, flushed.skipped_resolves);
                 if let Some(lookup) = lookup {

@@ -19,13 +19,6 @@ const MARKS_KEPT_FOR: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// clock, and trusting it would make all later events look stale.
 const AHEAD_MAX: Duration = Duration::from_secs(5 * 60);
 
-/// Whether a request was held up on its way, going by the time at which its client says that it sent it. A very long delay
-/// is put down to the client's clock. Otherwise, a client in the wrong time zone could not resolve recent alerts.
-pub fn was_delayed(sent_at: Timestamp, received_at: Timestamp) -> bool {
-    let delay = received_at.since(sent_at);
-    delay > CLOCK_SKEW_MAX && delay <= AHEAD_MAX
-}
-
 /// An event's position among the events of its alert, according to the alert source.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -16,11 +16,10 @@ use http_body_util::BodyExt as _;
 use pd_base::clock::{is_timeout, within};
 use pd_base::time::Timestamp;
 use pd_domain::event::routing_key::RoutingKey;
-use pd_domain::event::source_order::was_delayed;
 use pd_sources::events_v2::{self, EVENT_BYTES_MAX, EVENT_BYTES_READ};
 use pd_wire::endpoint::DRY_RUN_PREFIX;
 use pd_wire::endpoints::{PING_HEARTBEAT, SEND_EVENT};
-use pd_wire::event::{CREATED_AT_HEADER, EventResponse, SENT_AT_HEADER};
+use pd_wire::event::{CREATED_AT_HEADER, EXPIRES_AT_HEADER, EventResponse};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::events::{EventIntake, IncomingEvent, InvalidEvent, RejectReason};
@@ -29,7 +28,7 @@ use super::{IngestError, heartbeat, with_buffered_header};
 
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 const CREATED_AT: HeaderName = HeaderName::from_static(CREATED_AT_HEADER);
-const SENT_AT: HeaderName = HeaderName::from_static(SENT_AT_HEADER);
+const EXPIRES_AT: HeaderName = HeaderName::from_static(EXPIRES_AT_HEADER);
 const ROUTING_KEY: HeaderName = HeaderName::from_static("x-routing-key");
 /// Number of bytes reserved for a body before any of it arrives.
 const FIRST_BYTES: usize = 4 << 10;
@@ -114,8 +113,10 @@ impl EventIntake {
         let sent_as = headers.get(IDEMPOTENCY_KEY).and_then(|id| id.to_str().ok());
         let sent_as = sent_as.map(str::trim).filter(|id| !id.is_empty()).map(str::to_owned);
         let time_in = |name| Timestamp::parse(headers.get(name)?.to_str().ok()?);
-        let created_at = time_in(CREATED_AT)
-            .or_else(|| time_in(SENT_AT).filter(|sent_at| was_delayed(*sent_at, self.deps.clock.now())));
+        if time_in(EXPIRES_AT).is_some_and(|expires_at| expires_at < self.deps.clock.now()) {
+            return Err(invalid(StatusCode::REQUEST_TIMEOUT, EventResponse::expired()));
+        }
+        let created_at = time_in(CREATED_AT);
         let charset = charset(headers);
         self.accept(&IncomingEvent { body, routing_key, charset, idempotency_key: sent_as, created_at }).await
     }

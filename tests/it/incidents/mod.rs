@@ -2,6 +2,7 @@
 
 mod archived;
 mod clock_correction;
+mod delayed_resolves;
 mod event_details;
 mod exact_text;
 mod major_incident;

@@ -1,14 +1,12 @@
 //! `pd resolve KEY` while the server is down. Its incident is looked up only once the server is back.
 
-use std::net::{TcpListener, TcpStream};
-use std::process::Stdio;
 use std::time::Duration;
 
 use pd_kit::rig::Rig;
 use serde_json::Value;
 
 /// Starts a server on which the services `default` and `billing` both group their alerts.
-fn start() -> Rig {
+pub(super) fn start() -> Rig {
     let mut rig = Rig::prepare("");
     rig.control_clock();
     rig.up();
@@ -21,7 +19,7 @@ fn start() -> Rig {
 }
 
 /// Triggers an alert from another machine, so that the queue is not sent.
-fn trigger(rig: &Rig, service: &str, key: &str) {
+pub(super) fn trigger(rig: &Rig, service: &str, key: &str) {
     let mut command = rig.command();
     command.env("XDG_STATE_HOME", rig.home().join("elsewhere"));
     let output = command.args(["trigger", key, "-k", key, "--class", "disk", "--service", service]).output();
@@ -59,13 +57,13 @@ fn flush(rig: &Rig) -> String {
     String::from_utf8(output.stderr).unwrap()
 }
 
-fn firing_alerts(rig: &Rig, key: &str) -> String {
+pub(super) fn firing_alerts(rig: &Rig, key: &str) -> String {
     let filter = r#"[.alerts[] | select(.status == "triggered") | .alert_key] | join(" ")"#;
     rig.ok(&["show", key, "--jq", filter]).trim().to_owned()
 }
 
 /// Returns the statuses of all incidents, oldest first.
-fn statuses(rig: &Rig) -> Vec<String> {
+pub(super) fn statuses(rig: &Rig) -> Vec<String> {
     let incidents = rig.list("/incidents?date_range=all&wait_for_events=true", "incidents");
     incidents.iter().map(|incident| incident["status"].as_str().unwrap().to_owned()).collect()
 }
@@ -180,51 +178,6 @@ fn queued_resolve_closes_an_alert_whose_earlier_trigger_arrived_late() {
 
     flush(&rig);
     assert_eq!(statuses(&rig), ["resolved"]);
-}
-
-#[test]
-fn resolve_that_fails_over_leaves_an_alert_that_was_triggered_meanwhile() {
-    let rig = start();
-    trigger(&rig, "default", "backup");
-    let frozen = TcpListener::bind("127.0.0.1:0").unwrap();
-    let urls = format!("http://{},{}", frozen.local_addr().unwrap(), rig.url());
-    let mut command = rig.command();
-    command.env("PD_URL", urls).env("PD_ROUTING_KEY", &rig.context().routing_key);
-    command.args(["resolve", "--event", "backup", "--timeout", "5m"]);
-    let resolve = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-
-    let connection = frozen.accept().unwrap();
-    trigger(&rig, "default", "backup");
-    drop(connection);
-
-    let output = resolve.wait_with_output().unwrap();
-    assert!(output.status.success(), "{output:?}");
-    assert_eq!(statuses(&rig), ["triggered"]);
-}
-
-#[test]
-fn resolve_that_waited_at_a_frozen_server_leaves_an_alert_that_was_triggered_meanwhile() {
-    let rig = start();
-    trigger(&rig, "default", "backup");
-    let frozen = TcpListener::bind("127.0.0.1:0").unwrap();
-    let mut command = rig.command();
-    command.env("PD_URL", format!("http://{}", frozen.local_addr().unwrap()));
-    command.env("PD_ROUTING_KEY", &rig.context().routing_key);
-    command.args(["resolve", "--event", "backup", "--timeout", "5m", "--no-spool"]);
-    let resolve = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    let (mut client, _) = frozen.accept().unwrap();
-    client.peek(&mut [0]).unwrap();
-
-    rig.advance_clock(Duration::from_secs(10));
-    trigger(&rig, "default", "backup");
-    let mut server = TcpStream::connect(&rig.context().address).unwrap();
-    let (mut request, mut forwarded) = (client.try_clone().unwrap(), server.try_clone().unwrap());
-    std::thread::spawn(move || std::io::copy(&mut request, &mut forwarded));
-    std::thread::spawn(move || std::io::copy(&mut server, &mut client));
-
-    let output = resolve.wait_with_output().unwrap();
-    assert!(output.status.success(), "{output:?}");
-    assert_eq!(statuses(&rig), ["triggered"]);
 }
 
 #[test]

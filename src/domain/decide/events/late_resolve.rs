@@ -1,7 +1,7 @@
 //! Keeps a delayed resolve from closing an alert that has been triggered since.
 //!
 //! Triggers may have waited too, so the two are compared by when they were created. Triggers are always applied, and a
-//! resolve carries that time only if it seems delayed. A wrong clock can therefore drop a resolve, but never a trigger.
+//! resolve carries that time only if it was delayed. A wrong clock can therefore drop nothing but a delayed resolve.
 
 use std::sync::Arc;
 

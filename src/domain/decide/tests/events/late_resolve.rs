@@ -10,7 +10,6 @@ use crate::decide::tests::world::{START, World};
 use crate::event::EventAction;
 use crate::event::options::EventOptions;
 use crate::event::rule::RuleScope;
-use crate::event::source_order::was_delayed;
 use crate::evolve::snapshot;
 use crate::service::Grouping;
 
@@ -92,14 +91,6 @@ fn late_resolve_pages_for_an_alert_that_would_have_opened_a_new_group() {
         world.accepts(None, Operation::UpdateService { id: world.service, change: Box::new(change) });
         assert_eq!(run(&mut world, steps), [expected], "{steps}");
     }
-}
-
-#[test]
-fn first_attempt_counts_as_delayed_unless_the_clocks_explain_it_better() {
-    for (seconds, expected) in [(0, false), (2, false), (3, true), (300, true), (301, false), (3600, false)] {
-        assert_eq!(was_delayed(START, START.plus(Duration::from_secs(seconds))), expected, "{seconds} s");
-    }
-    assert!(!was_delayed(START.plus(STEP), START));
 }
 
 #[test]
