@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering;
 
 use pd_base::time::Timestamp;
 use pd_wire::endpoint::Call;
+use pd_wire::event::CLOCK_SKEW_MAX;
 use pd_wire::rest::dry_run::DryRunOutcome;
 use pd_wire::rest::envelope::{Many, Paged};
 use pd_wire::rest::incident::{BulkSnooze, Incident, IncidentStatus, IncidentUpdate, Snooze};
@@ -95,6 +96,21 @@ impl Client {
         }
         let Some(user) = self.current_user().await? else { return Ok(false) };
         Ok(!user.teams.is_empty() && !have_common_team(&user.teams, &incident.teams))
+    }
+
+    /// Whether any of the incident's open alerts has been triggered since this time, to the second.
+    ///
+    /// # Errors
+    /// Returns an error if the request fails.
+    pub async fn was_triggered_since(&self, incident: &Incident, since: Timestamp) -> Result<bool, Error> {
+        let request = endpoints::LIST_ALERTS.call_at(&incident.head.id).with(param::STATUSES, "triggered");
+        let alerts = self.all(&request).await?;
+        // A time far in the future only shows that the server's clock is ahead.
+        let period = since..=self.clock().now().plus(CLOCK_SKEW_MAX);
+        Ok(alerts.iter().any(|alert| {
+            let triggered_at = alert.last_event_at.as_deref().unwrap_or(&alert.created_at);
+            Timestamp::parse(triggered_at).is_some_and(|triggered_at| period.contains(&triggered_at))
+        }))
     }
 
     /// Fetches the token's user, or returns `None` for an account token.

@@ -6,7 +6,7 @@ use pd_base::kind::Kind;
 use pd_client::events::{self, Destination};
 use pd_client::incidents::{IncidentName, is_id_prefix};
 use pd_client::spool::PendingLookup;
-use pd_client::{Client, RoutingKeyFilter, Timeouts, Typed};
+use pd_client::{Client, EventTime, RoutingKeyFilter, Timeouts, Typed};
 use pd_wire::event::Enqueue;
 use pd_wire::rest::incident::{Incident, IncidentStatus};
 use serde_json::Value;
@@ -104,7 +104,7 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         };
         for scope in scopes {
             let outcome = send_events(session, &events, &names, scope, &args.delivery).await?;
-            exit = if outcome == Exit::Ok { exit } else { outcome };
+            exit = first_failure(outcome, exit);
         }
         return Ok(exit);
     }
@@ -163,22 +163,70 @@ pub async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
         }
         found.push((name, lookup));
     }
+    let retriggered =
+        if may_use_events { take_retriggered(session, &client, &mut found).await } else { Vec::new() };
     warn_of_other_alerts(session, &client, &found, &args.delivery).await;
     change_status::change_all(session, &client, TargetStatus::Resolved, found, &mut result).await;
     change_status::print(session, &client, &result, TargetStatus::Resolved).await?;
     result.warn_of_unused_note(session);
-    if unavailable_keys.is_empty() {
+    if unavailable_keys.is_empty() && retriggered.is_empty() {
         return Ok(result.exit(args.error_unchanged, false));
     }
-    warn_of_unchecked_keys(session, &unavailable_keys, "the server is unavailable");
-    // Try only once, because the lookup has already waited for the server.
-    let single_attempt = Timeouts { attempt: session.global.timeout, total: Duration::ZERO };
-    let events = events.with_timeouts(single_attempt);
-    let exit = send_events(session, &events, &unavailable_keys, default_scope, &args.delivery).await?;
-    match result.exit(false, true) {
-        Exit::Ok => Ok(exit),
-        failed => Ok(failed),
+    let mut exit = Exit::Ok;
+    for Retriggered { key, service_id } in retriggered {
+        let scope =
+            if args.delivery.routing_key.is_some() { Scope::RoutingKey } else { Scope::Service(&service_id) };
+        exit = first_failure(exit, send_events(session, &client, &[key], scope, &args.delivery).await?);
     }
+    if !unavailable_keys.is_empty() {
+        warn_of_unchecked_keys(session, &unavailable_keys, "the server is unavailable");
+        // Try only once, because the lookup has already waited for the server.
+        let single_attempt = Timeouts { attempt: session.global.timeout, total: Duration::ZERO };
+        let events = events.with_timeouts(single_attempt);
+        let sent = send_events(session, &events, &unavailable_keys, default_scope, &args.delivery).await?;
+        exit = first_failure(exit, sent);
+    }
+    Ok(first_failure(result.exit(false, true), exit))
+}
+
+fn first_failure(first: Exit, second: Exit) -> Exit {
+    if first == Exit::Ok { second } else { first }
+}
+
+/// A dedup key whose incident has been triggered since the command started.
+struct Retriggered {
+    key: String,
+    service_id: String,
+}
+
+/// Removes the incidents that were triggered again during a slow lookup, such as one that had to fail over. Resolving
+/// them would hide the new problem. A resolve event is safe, because the server compares it with each trigger.
+async fn take_retriggered(
+    session: &mut Session,
+    client: &Client,
+    found: &mut Vec<Lookup>,
+) -> Vec<Retriggered> {
+    let mut retriggered = Vec::new();
+    if session.now().since(session.started_at) <= EventTime::NEW_FOR || client.target().is_pagerduty() {
+        return retriggered;
+    }
+    for (name, lookup) in std::mem::take(found) {
+        if let Ok(incident) = &lookup
+            && is_dedup_key(&name)
+            && !incident.head.id.starts_with(&name)
+            && matches!(client.was_triggered_since(incident, session.started_at).await, Ok(true))
+        {
+            let number = incident.incident_number;
+            session.out.warn(&format!(
+                "by this machine's clock, #{number} was triggered while this command waited, so a resolve event is sent \
+                 instead, which leaves newer alerts open; to close them too, run `pd resolve {number}`"
+            ));
+            retriggered.push(Retriggered { key: name, service_id: incident.service.id.clone() });
+        } else {
+            found.push((name, lookup));
+        }
+    }
+    retriggered
 }
 
 /// While events are pending, "not found" and "already resolved" may both be wrong.

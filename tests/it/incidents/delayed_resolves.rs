@@ -82,3 +82,31 @@ fn abandoned_resolve_event_has_no_effect_however_long_it_waited() {
     assert_eq!(status_line, "HTTP/1.1 408 Request Timeout");
     assert_eq!(firing_alerts(&rig, "backup"), "backup");
 }
+
+#[test]
+fn lookup_that_fails_over_leaves_a_newer_trigger() {
+    for newer in ["backup", "restore"] {
+        let (rig, frozen) = start_with_frozen_peer();
+        let (resolve, connection) = resolve_at(&rig, &frozen, &[]);
+        std::thread::sleep(LONG_DELAY);
+        trigger(&rig, "default", newer);
+        // The listener stays open, so the command would hang if it tried the frozen server again.
+        drop(connection);
+
+        let warnings = finish(resolve);
+        assert!(warnings.contains("#1 was triggered while this command waited"), "{warnings}");
+        assert_eq!(statuses(&rig), ["triggered"], "{newer}");
+        assert_eq!(firing_alerts(&rig, "1"), newer);
+    }
+}
+
+#[test]
+fn lookup_that_fails_over_resolves_an_incident_without_a_newer_trigger() {
+    let (rig, frozen) = start_with_frozen_peer();
+    let (resolve, connection) = resolve_at(&rig, &frozen, &[]);
+    std::thread::sleep(LONG_DELAY);
+    drop(connection);
+
+    assert_eq!(finish(resolve), "");
+    assert_eq!(statuses(&rig), ["resolved"]);
+}
