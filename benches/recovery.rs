@@ -235,7 +235,7 @@ impl Installation {
         let mut unreached_at = clock.monotonic();
         let has_caught_up = poll(TIMEOUT, || {
             sleep(Duration::from_millis(500));
-            if metric(&self.rig, "pd_unreached_incidents{}") > 0.0 {
+            if metric(&self.rig, "pd_unreached_incidents") > 0.0 {
                 unreached_at = clock.monotonic();
             }
             clock.monotonic() > unreached_at + BUNDLE_WINDOW

@@ -28,8 +28,11 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - run: rustup toolchain install 1.100 --profile minimal && rustup default 1.100
       - uses: Swatinem/rust-cache@v2
+      # The tests compile C23, which the default compiler of this image does not know.
+      - if: runner.os == 'Linux'
+        run: echo CC=gcc-14 >> "$GITHUB_ENV"
       - run: cargo test --locked --no-fail-fast
 
   advisories:
@@ -41,6 +44,6 @@ jobs:
           persist-credentials: false
       - uses: EmbarkStudios/cargo-deny-action@v2
         with:
-          rust-version: "1.95.0"
+          rust-version: "1.100.1"
           arguments: --locked
           command: check advisories

@@ -18,7 +18,7 @@ jobs:
       - name: Check that the tag names the version
         run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
       - run: sudo apt-get update && sudo apt-get install -y rpm buildah python3-venv
-      - run: rustup toolchain install 1.95 --profile minimal --component llvm-tools && rustup default 1.95
+      - run: rustup toolchain install 1.100 --profile minimal --component llvm-tools && rustup default 1.100
       - run: packaging/build --pgo deb rpm tar image
       - if: runner.arch == 'X64'
         run: packaging/build chart

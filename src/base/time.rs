@@ -81,7 +81,7 @@ impl Timestamp {
         }
         let bare = text.strip_suffix('Z').unwrap_or(text);
         let civil = bare.parse::<DateTime>().or_else(|_| DateTime::strptime("%Y-%m-%dT%H:%M", bare)).ok()?;
-        let at = civil.to_zoned(jiff::tz::TimeZone::UTC).ok()?;
+        let at = civil.to_zoned_datetime(jiff::tz::TimeZone::UTC).ok()?;
         Some(Self(at.timestamp().as_millisecond()))
     }
 

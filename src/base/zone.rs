@@ -120,7 +120,7 @@ impl Zone {
     /// Converts a local time to an instant. A skipped time is moved forward by the length of the gap, and a
     /// repeated time resolves to its first occurrence. Returns `None` if the result is out of range.
     pub fn instant_after_gap(&self, civil: DateTime) -> Option<Timestamp> {
-        let zoned = self.0.to_zoned(civil).ok()?;
+        let zoned = self.0.to_zoned_datetime(civil).ok()?;
         Some(Timestamp::from_millis(zoned.timestamp().as_millisecond()))
     }
 

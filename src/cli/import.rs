@@ -305,7 +305,7 @@ async fn import_and_verify(
     } else {
         let client = session.client().await?;
         apply(session, &client, &mut account, options).await?;
-        Some(client).filter(|_| !options.dry_run)
+        (!options.dry_run).then_some(client)
     };
     if let Some(client) = &client
         && let Err(error) =

@@ -118,9 +118,13 @@ impl Client {
             .retry(reqwest::retry::never());
         if target.urls.iter().all(|url| url.scheme() == "http") {
             // Plain HTTP must work on a machine without root certificates, so do not load them.
-            let bare = rustls::ClientConfig::builder()
-                .with_root_certificates(rustls::RootCertStore::empty())
-                .with_no_client_auth();
+            let bare = rustls::ClientConfig::builder_with_provider(Arc::new(
+                rustls::crypto::aws_lc_rs::default_provider(),
+            ))
+            .with_safe_default_protocol_versions()
+            .expect("the provider supports the default TLS versions")
+            .with_root_certificates(rustls::RootCertStore::empty())
+            .with_no_client_auth();
             builder = builder.tls_backend_preconfigured(bare);
         }
         let http = builder.build().map_err(|error| Error::Setup(root_cause(&error)))?;

@@ -88,7 +88,7 @@ pub(super) fn time(value: &Value) -> Option<Timestamp> {
 /// The start also counts as unknown if it equals the end. Scripts resolve an alert by posting it with an arbitrary
 /// past end time and no start time, and Alertmanager then copies the end time to the start time.
 pub(super) fn period(start: Option<Timestamp>, end: Option<Timestamp>) -> Option<SourceOrder> {
-    Some(SourceOrder::Period { start: start?, end }).filter(|_| start != end)
+    (start != end).then_some(SourceOrder::Period { start: start?, end })
 }
 
 fn alert(alert: &Value, client: &'static str) -> NewEvent {

@@ -61,7 +61,7 @@ fn race_a_thousand_commands(installation: &Installation) {
     let client = |address: &str, client: usize| {
         let mut connection = Connection::open(address).unwrap();
         let mut numbers = Vec::new();
-        while left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok() {
+        while left.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok() {
             let title = format!("{address} {client} {}", numbers.len());
             numbers.push(loop {
                 match open_incident(&mut connection, token, &service, &title) {

@@ -170,6 +170,6 @@ fn free_disk_space_metric_is_exported_when_backups_are_scheduled() {
     rig.add_arguments(&["--init"]);
     rig.up();
     rig.wait_until("the free disk space metric is exported", crate::TIMEOUT, || {
-        rig.get("/metrics").to_string().contains("pd_backup_disk_free_bytes{}")
+        rig.get("/metrics").to_string().contains("\npd_backup_disk_free_bytes ")
     });
 }

@@ -37,7 +37,7 @@ fn assert_unhealthy(rig: &Rig, watcher: &http::Server, reason: &str) {
         let health = rig.get("/health");
         health.status == 503 && health.to_string().contains(reason)
     });
-    assert_contains_all(&rig.get("/metrics").to_string(), &["pd_ready{} 0"]);
+    assert_contains_all(&rig.get("/metrics").to_string(), &["pd_ready 0"]);
     rig.wait_until("the heartbeat is withheld", TIMEOUT, || {
         rig.get("/status").to_string().contains("withheld: ")
     });

@@ -106,7 +106,7 @@ static struct file *renew(ino_t ino) {
     struct file *file = find(ino);
     if (!file) {
         file = calloc(1, sizeof *file);
-        need(file != NULL, "out of memory");
+        need(file != nullptr, "out of memory");
         file->ino = ino;
         file->next = files[ino % BUCKETS];
         files[ino % BUCKETS] = file;
@@ -121,7 +121,7 @@ static struct file *renew(ino_t ino) {
 static void dirty(struct file *file, off_t from, off_t to) {
     if (from >= to)
         return;
-    struct span *last = file->count ? &file->spans[file->count - 1] : NULL;
+    struct span *last = file->count ? &file->spans[file->count - 1] : nullptr;
     if (last && last->to == from) {
         last->to = to;
         return;
@@ -137,7 +137,7 @@ static void dirty(struct file *file, off_t from, off_t to) {
     if (file->count == file->room) {
         file->room = file->room ? 2 * file->room : 16;
         file->spans = realloc(file->spans, file->room * sizeof *file->spans);
-        need(file->spans != NULL, "out of memory");
+        need(file->spans != nullptr, "out of memory");
     }
     file->spans[file->count++] = (struct span){from, to};
 }
@@ -204,7 +204,7 @@ static void sync_names(const char *rest) {
     }
     closedir(dir);
     dir = opendir(tree);
-    need(dir != NULL, "cannot list the shadow");
+    need(dir != nullptr, "cannot list the shadow");
     while ((entry = readdir(dir))) {
         join(from, real, entry->d_name);
         join(to, tree, entry->d_name);
@@ -246,7 +246,7 @@ static void synced(int fd) {
     int kept = errno;
     pthread_mutex_lock(&lock);
     if (root_len && fstat(fd, &meta) == 0 && meta.st_dev == root_dev) {
-        struct file *file = S_ISREG(meta.st_mode) ? find(meta.st_ino) : NULL;
+        struct file *file = S_ISREG(meta.st_mode) ? find(meta.st_ino) : nullptr;
         if (file)
             sync_file(fd, file);
         else if (S_ISDIR(meta.st_mode) && relative(fd, rest))
@@ -329,7 +329,7 @@ static void adopt(const char *rest) {
     struct dirent *entry;
     need(snprintf(real, PATH_MAX, "%s%s", root, rest) < PATH_MAX, "path too long");
     DIR *dir = opendir(real);
-    need(dir != NULL, "cannot list POWERLOSS_DIR");
+    need(dir != nullptr, "cannot list POWERLOSS_DIR");
     while ((entry = readdir(dir))) {
         if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
             continue;

@@ -161,12 +161,6 @@ const ROWS: &[(&str, &[Row])] = &[
             ("event rules, per service or global", "domain/event/rule", "RULES_MAX", REJECTED),
             ("condition or template length", "domain/event/expression/mod", "CHARS_MAX", REJECTED),
             (
-                "steps per evaluation",
-                "domain/event/expression/mod",
-                "FUEL",
-                "the rule is skipped and counted as failed",
-            ),
-            (
                 "text scanned by rules per event",
                 "domain/event/expression/work",
                 "WORK_MAX",

@@ -81,7 +81,7 @@ impl Query {
         // Some clients do not escape the `+` of an offset, which is then read as a space.
         let fixed = text.replace(' ', "+");
         if let (Some(zone), Some(civil)) = (zone, parse_local(text)) {
-            let zoned = civil.to_zoned(zone).map_err(|_| invalid())?;
+            let zoned = civil.to_zoned_datetime(zone).map_err(|_| invalid())?;
             return Ok(Some(Timestamp::from_millis(zoned.timestamp().as_millisecond())));
         }
         Timestamp::parse(text).or_else(|| Timestamp::parse(&fixed)).map(Some).ok_or_else(invalid)

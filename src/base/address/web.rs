@@ -70,7 +70,7 @@ fn scheme(text: &str) -> Option<&str> {
         && scheme.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '+' | '-' | '.'));
     let is_port = rest.starts_with(|c: char| c.is_ascii_digit());
     let known = ["http", "https"].into_iter().find(|known| scheme.eq_ignore_ascii_case(known));
-    known.or(Some(scheme).filter(|_| is_scheme_name && !is_port))
+    known.or((is_scheme_name && !is_port).then_some(scheme))
 }
 
 /// Why a missing scheme cannot be inferred.

@@ -316,7 +316,7 @@ impl IncidentContent {
         let facts =
             format!("{}: {}{severity}{} urgency, {}", self.service, self.severity, self.urgency, self.status);
         let is_new = self.location.split(", ").any(|part| !self.title.contains(part));
-        let place = Some(format!("Where: {}", self.location)).filter(|_| is_new && !self.location.is_empty());
+        let place = (is_new && !self.location.is_empty()).then(|| format!("Where: {}", self.location));
         let since = format!("Since: {}", self.since);
         let parts = title
             .into_iter()

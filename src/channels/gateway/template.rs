@@ -14,7 +14,7 @@ use minijinja::{Environment, Error, ErrorKind, Expression, UndefinedBehavior};
 use pd_base::details::one_line;
 use pd_domain::event::ellipsis;
 
-/// Maximum number of evaluation steps for a template or condition.
+/// Maximum number of evaluation steps for a template or condition. Processing 64 bytes also counts as a step.
 const FUEL: u64 = 200_000;
 /// Maximum size of a template's output.
 const BYTES_MAX: usize = 256 * 1024;

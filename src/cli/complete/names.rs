@@ -124,7 +124,7 @@ pub(super) fn fetch_names(session: &Session, kind: NameKind, timeout: Duration) 
     };
     let names = found.into_iter().filter(|name| !name.words.is_empty());
     let me = Name { words: vec!["me".to_owned()], help: "the current user".to_owned() };
-    Lookup::Names(names.chain(Some(me).filter(|_| kind == NameKind::Object(Kind::User))).collect())
+    Lookup::Names(names.chain((kind == NameKind::Object(Kind::User)).then_some(me)).collect())
 }
 
 fn contexts(session: &Session) -> Option<Vec<Name>> {

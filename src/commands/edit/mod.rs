@@ -301,7 +301,8 @@ fn set_duration(field: &mut Option<DurationValue>, input: Option<Duration>) {
 /// Resolves an option's values to the names used in configuration files, or returns `None` if the option was not
 /// given. An empty string yields an empty list.
 async fn names(client: &Client, kind: Kind, input: &[String]) -> anyhow::Result<Option<Vec<String>>> {
-    Ok(Some(lookup::file_names(client, kind, input).await?).filter(|_| !input.is_empty()))
+    let names = lookup::file_names(client, kind, input).await?;
+    Ok((!input.is_empty()).then_some(names))
 }
 
 async fn name(client: &Client, kind: Kind, input: Option<String>) -> anyhow::Result<Option<String>> {

@@ -274,7 +274,7 @@ mod tests {
 
     #[test]
     fn range_parser_accepts_only_ranges_and_lists_of_plain_numbers() {
-        assert_eq!(parse_ranges("4-15"), Some(vec![4..=15]));
+        assert_eq!(parse_ranges("4-15"), Some(vec![RangeInclusive::new(4, 15)]));
         assert_eq!(parse_ranges("#4,7-9"), Some(vec![4..=4, 7..=9]));
         for key in ["4", "2027-01", "1-2-3", "db-1", "4-", "-4", "4,", "+4-5", "1-99999999999999999999"] {
             assert_eq!(parse_ranges(key), None, "{key}");

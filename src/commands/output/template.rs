@@ -131,7 +131,7 @@ fn timefmt(text: Value, pattern: String) -> Result<String, Error> {
     }
     let at = Timestamp::parse(text).ok_or_else(|| invalid(format!("invalid timestamp `{text}`")))?;
     let at = jiff::Timestamp::from_millisecond(at.as_millis()).map_err(|error| invalid(error.to_string()))?;
-    jiff::fmt::strtime::format(&pattern, &at.to_zoned(jiff::tz::TimeZone::UTC))
+    jiff::fmt::strtime::format(&pattern, &at.to_zoned_datetime(jiff::tz::TimeZone::UTC))
         .map_err(|error| invalid(error.to_string()))
 }
 

@@ -269,7 +269,7 @@ fn ids_of(integration: &Integration) -> (&str, &str) {
 }
 
 fn title(integration: &Integration) -> String {
-    escape(&format!("{} on {}", &integration.name, integration.service.name()))
+    escape(&format!("{} on {}", integration.name, integration.service.name()))
 }
 
 async fn of_service(client: &Client, name: &str) -> anyhow::Result<Vec<Typed<Integration>>> {

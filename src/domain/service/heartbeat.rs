@@ -87,7 +87,8 @@ impl Heartbeat {
     /// ID, so that heartbeats that stop at the same time do not all open incidents simultaneously.
     pub(crate) fn due_after(&self, at: Timestamp) -> Timestamp {
         let expected = match &self.cron {
-            Some(cron) => cron.next_after(at.plus(EARLY_MAX)).unwrap_or(crate::on_call::schedule::TIME_MAX),
+            // If a stored expression gives no next run, page rather than stop watching the job.
+            Some(cron) => cron.next_after(at.plus(EARLY_MAX)).unwrap_or(at),
             None => at.plus(self.period),
         };
         expected.plus(self.grace).plus(self.check_offset())

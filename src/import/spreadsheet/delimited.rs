@@ -7,7 +7,7 @@ use super::header::{Header, TITLE_ROWS_MAX, Vocabulary};
 use super::problems::{Place, Problems};
 use super::table::{CELLS_MAX, COLUMNS_MAX, ROWS_MAX, Row, clean, too_many_cells};
 
-const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
+const SEPARATORS: [u8; 4] = *b",;\t|";
 /// The number of bytes that are examined to detect a file's separator.
 const SAMPLE_BYTES: usize = 64 << 10;
 /// A sentinel that is appended as the last line to detect an unclosed quote. If a quote is never closed, the rest

@@ -9,6 +9,7 @@ use pd_base::time::Timestamp;
 use pd_domain::span::Span;
 use pd_pipeline::self_monitor::resource_health::{Certificate, ResourceHealth};
 use rustls::ServerConfig;
+use rustls::crypto::aws_lc_rs;
 use rustls::server::ResolvesServerCert;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls_pki_types::pem::PemObject as _;
@@ -92,7 +93,11 @@ fn read_config(files: &Tls, seen: &mut Vec<Certificate>) -> Result<Arc<ServerCon
 }
 
 pub(super) fn server_config(resolver: Arc<dyn ResolvesServerCert>) -> ServerConfig {
-    let mut config = ServerConfig::builder().with_no_client_auth().with_cert_resolver(resolver);
+    let mut config = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
+        .with_safe_default_protocol_versions()
+        .expect("the provider supports the default TLS versions")
+        .with_no_client_auth()
+        .with_cert_resolver(resolver);
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     config
 }

@@ -1,5 +1,5 @@
-//! Converts HTML to plain text. The email parsing library handles only `<p>` and `<br>`. That is not enough for
-//! monitoring emails, which use tables and contain important links.
+//! Converts HTML to plain text. The email parsing library drops the targets of links, which matter in monitoring
+//! emails, and does not mark quoted text.
 
 use std::sync::LazyLock;
 

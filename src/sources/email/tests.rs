@@ -86,6 +86,8 @@ fn irregular_line_endings_and_folding_lose_no_text() {
         ("Date: 5 Jan 2026 03:00:00 Z\r\nSubject: disk full\r\n\r\n91 %", "disk full", "91 %"),
         ("Subject: disk full\nsince 03:00\n\n91 %", "disk full", "since 03:00\n\n91 %"),
         ("Subject: disk full\nContent-Transfer-Encoding: base64\n\nYQ1i", "disk full", "a\nb"),
+        ("Subject: disk full\nContent-Transfer-Encoding: base64\n\n91 % used", "disk full", "91 % used"),
+        ("Subject: disk full\nContent-Transfer-Encoding: base64\n\nOTEgJQ==\n-- \nlist", "disk full", "91 %"),
     ] {
         let email = read(raw);
         assert_eq!((&*email.subject, &*email.text), (subject, text), "{raw:?}");

@@ -52,6 +52,7 @@ struct Nodes {
 
 impl Nodes {
     /// Sends a statement to a node. The node processes the statement even if the caller has stopped waiting.
+    #[expect(clippy::result_large_err, reason = "the driver's error")]
     async fn execute(&self, node: usize) -> Result<(), ExecutionError> {
         *self.statements.lock().unwrap() += 1;
         let now = self.clock.monotonic();

@@ -207,6 +207,7 @@ async fn change(session: &Session, cql: &str) -> Result<(), InitError> {
 }
 
 /// Runs a statement that involves every node, using a long timeout.
+#[expect(clippy::result_large_err, reason = "the driver's error")]
 pub(super) async fn execute_on_all(
     session: &Session,
     cql: &str,

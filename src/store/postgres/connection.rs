@@ -71,7 +71,7 @@ impl Connector {
         } else if access.url.uses_tls(&access.settings.tls) {
             credentials::tls(&access.settings.tls, access.url.tls_verify(&access.settings))?
         } else {
-            rustls::ClientConfig::builder()
+            credentials::tls_builder()
                 .with_root_certificates(rustls::RootCertStore::empty())
                 .with_no_client_auth()
         };

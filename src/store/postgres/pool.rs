@@ -68,14 +68,14 @@ impl Pool {
     }
 
     fn shrink(&self) -> bool {
-        self.limit.fetch_update(Relaxed, Relaxed, |limit| (limit > 1).then(|| limit - 1)).is_ok()
+        self.limit.try_update(Relaxed, Relaxed, |limit| (limit > 1).then(|| limit - 1)).is_ok()
     }
 
     /// Raises the connection limit by one if it had been lowered.
     pub(super) fn grow(&self) {
         if self
             .limit
-            .fetch_update(Relaxed, Relaxed, |limit| (limit < CONNECTIONS_MAX).then(|| limit + 1))
+            .try_update(Relaxed, Relaxed, |limit| (limit < CONNECTIONS_MAX).then(|| limit + 1))
             .is_ok()
         {
             self.permits.add_permits(1);

@@ -10,13 +10,15 @@ use rustls::client::{
     ResolvesClientCert, Resumption, verify_server_cert_signed_by_trust_anchor, verify_server_name,
 };
 use rustls::crypto::{
-    CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature,
+    CryptoProvider, WebPkiSupportedAlgorithms, aws_lc_rs, verify_tls12_signature, verify_tls13_signature,
 };
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::sign::CertifiedKey;
-use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use rustls::{
+    ClientConfig, ConfigBuilder, DigitallySignedStruct, RootCertStore, SignatureScheme, WantsVerifier,
+};
 use rustls_platform_verifier::BuilderVerifierExt as _;
 
 /// The error returned when a file named in the configuration cannot be used.
@@ -36,10 +38,16 @@ pub(crate) fn password(path: &Path) -> Result<String, FileError> {
     Ok(text.trim().to_owned())
 }
 
+pub(crate) fn tls_builder() -> ConfigBuilder<ClientConfig, WantsVerifier> {
+    ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
+        .with_safe_default_protocol_versions()
+        .expect("the provider supports the default TLS versions")
+}
+
 /// Builds a TLS configuration that trusts `ca`, or the system's CAs if it is not set. Fails if any of the files is
 /// currently unusable.
 pub(crate) fn tls(files: &TlsFiles, verify: TlsVerify) -> Result<ClientConfig, FileError> {
-    let builder = ClientConfig::builder();
+    let builder = tls_builder();
     let provider = Arc::clone(builder.crypto_provider());
     let verifier =
         |trust| Arc::new(Verifier { trust, algorithms: provider.signature_verification_algorithms });

@@ -80,7 +80,7 @@ impl Settings {
     }
 
     /// Converts a timestamp to the user's time zone.
-    pub(crate) fn zoned(&self, at: Timestamp) -> Option<jiff::Zoned> {
-        Some(jiff::Timestamp::from_millisecond(at.as_millis()).ok()?.to_zoned(self.zone.clone()))
+    pub(crate) fn zoned(&self, at: Timestamp) -> Option<jiff::ZonedDateTime> {
+        Some(jiff::Timestamp::from_millisecond(at.as_millis()).ok()?.to_zoned_datetime(self.zone.clone()))
     }
 }

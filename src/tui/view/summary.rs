@@ -34,7 +34,7 @@ pub(super) fn lines(model: &Model, incident: &Incident, detail: &Detail, width: 
         ("service", Some(service(incident)), theme.plain),
         ("next", next_steps(model, incident), theme.plain),
         ("key", incident.key.clone().filter(|_| detail.is_unfolded), theme.faint),
-        ("id", Some(incident.id.clone()).filter(|_| detail.is_unfolded), theme.faint),
+        ("id", detail.is_unfolded.then(|| incident.id.clone()), theme.faint),
         ("url", Some(incident.html_url.clone()), theme.faint),
         ("not set", missing(model, incident), theme.faint),
     ];

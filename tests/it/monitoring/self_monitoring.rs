@@ -207,7 +207,7 @@ fn status_warns_about_undelivered_page_until_webhook_recovers() {
     assert!(!fixture.rig.pd(&["doctor"]).status.success());
     assert!(printed("list").contains("nobody has been reached for #1"));
     let metrics = String::from_utf8(fixture.rig.get("/metrics").body).unwrap();
-    assert!(metrics.contains("pd_unreached_incidents{} 1"), "{metrics}");
+    assert!(metrics.contains("pd_unreached_incidents 1"), "{metrics}");
     assert_eq!(fixture.rig.get("/health").status, 200);
 
     fixture.hook.reply_with(http::Reply::Status(200));

@@ -140,7 +140,7 @@ fn timed_out_events_are_not_stored() {
     });
     // The metric counts the timed-out events once they have reached the front of the queue and been skipped.
     rig.wait_until("the timed-out events are counted", LONG, || {
-        metric(&rig, "pd_events_given_up_total{} ") == Some(timed_out.len() as u64)
+        metric(&rig, "pd_events_given_up_total ") == Some(timed_out.len() as u64)
     });
     let is_stored = |n: &usize| {
         let incidents = rig.list("/incidents", "incidents");

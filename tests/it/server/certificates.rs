@@ -18,7 +18,7 @@ fn incident_stays_open_until_expired_certificate_is_replaced() {
     own_incident(&rig, "triggered", "TLS certificate cert.pem expired at 2020-01-01");
     assert_contains_all(
         &run(&rig, "pd api GET /metrics"),
-        &["pd_certificate_expiry_timestamp_seconds{} 1577836800"],
+        &["pd_certificate_expiry_timestamp_seconds 1577836800"],
     );
     write_certificate(&rig, 4000);
     rig.signal(Signal::HUP);

@@ -38,7 +38,7 @@ fn clock_skew_opens_incident() {
     rig.control_clock();
     rig.up();
     let metrics = || String::from_utf8_lossy(&rig.get("/metrics").body).into_owned();
-    rig.wait_until("the clocks agree", LIMIT, || metrics().contains("\npd_clock_error_seconds{} 0"));
+    rig.wait_until("the clocks agree", LIMIT, || metrics().contains("\npd_clock_error_seconds 0"));
     rig.advance_clock(Duration::from_secs(600));
     assert_contains_all(&own_incident(&rig, "triggered", "the clock on"), &["is off by 59"]);
 }
@@ -82,7 +82,7 @@ fn alert_rules_and_dashboard_use_only_exported_metrics() {
     let label = regex::Regex::new(r#"(\w+)(?:=|=~|!=)"([\w|]+)""#).unwrap();
     let mut missing = Vec::new();
     for found in selector.captures_iter(&text) {
-        let name = format!("{}{{", &found[1]);
+        let name = found[1].to_owned();
         missing.push((name.clone(), String::new()));
         for pair in label.captures_iter(found.get(2).map_or("", |labels| labels.as_str())) {
             missing
@@ -94,7 +94,7 @@ fn alert_rules_and_dashboard_use_only_exported_metrics() {
         rig.trigger("so that a message is counted");
         let metrics = String::from_utf8_lossy(&rig.get("/metrics").body).into_owned();
         missing.retain(|(name, label)| {
-            !metrics.lines().any(|line| line.starts_with(name) && line.contains(label))
+            !metrics.lines().any(|line| line.split(['{', ' ']).next() == Some(name) && line.contains(label))
         });
         missing.is_empty()
     });

@@ -188,7 +188,6 @@ fn smtp_limits_are_enforced_and_smuggling_is_rejected() {
 
 #[test]
 fn starttls_discards_buffered_plaintext_commands() {
-    let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
     let certified = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
     let mut rig = Rig::prepare(&format!("{CONFIG}cert = 'cert.pem'\nkey = 'key.pem'"));
     rig.secret_file("cert.pem", &certified.cert.pem());
@@ -200,8 +199,13 @@ fn starttls_discards_buffered_plaintext_commands() {
     expect("220", plain.command("STARTTLS\r\nMAIL FROM:<injected@example.org>"));
     let mut roots = rustls::RootCertStore::empty();
     roots.add(certified.cert.der().clone()).unwrap();
-    let config =
-        Arc::new(rustls::ClientConfig::builder().with_root_certificates(roots).with_no_client_auth());
+    let config = Arc::new(
+        rustls::ClientConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_root_certificates(roots)
+            .with_no_client_auth(),
+    );
     let tls = rustls::ClientConnection::new(config, "localhost".try_into().unwrap()).unwrap();
     let mut client = Client(BufReader::new(rustls::StreamOwned::new(tls, plain.0.into_inner())));
     expect("503", client.command(format!("RCPT TO:<{DB}>")));

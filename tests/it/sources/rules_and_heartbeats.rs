@@ -64,7 +64,7 @@ fn event_rules_can_be_tested_applied_and_replaced() {
     rig.ok(&["rule", "remove", "one"]);
     let metrics = rig.get("/metrics");
     let metrics = String::from_utf8_lossy(&metrics.body).into_owned();
-    assert!(metrics.contains("pd_events_dropped_total{} 1"), "{metrics}");
+    assert!(metrics.contains("pd_events_dropped_total 1"), "{metrics}");
 }
 
 #[test]

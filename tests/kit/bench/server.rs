@@ -21,16 +21,18 @@ pub fn template(rig: &Rig) -> Template {
     Template::trigger(&rig.context().address, &rig.context().routing_key)
 }
 
-/// Returns the value of the metric whose line starts with `line`, or 0 if no such metric exists.
-pub fn metric(rig: &Rig, line: &str) -> f64 {
+/// Returns the value of a metric with its labels, or 0 if there is no such series.
+pub fn metric(rig: &Rig, series: &str) -> f64 {
     let text = String::from_utf8(rig.get("/metrics").body).unwrap();
-    let found = text.lines().find_map(|l| l.strip_prefix(line)?.trim().parse().ok());
+    // Up to 0.4.0, a metric without labels is followed by `{}`.
+    let found =
+        text.lines().find_map(|line| line.strip_prefix(series)?.trim_start_matches("{}").trim().parse().ok());
     found.unwrap_or(0.0)
 }
 
 /// Returns the number of incidents opened so far.
 pub fn opened(rig: &Rig) -> u64 {
-    metric(rig, "pd_incidents_opened_total{}") as u64
+    metric(rig, "pd_incidents_opened_total") as u64
 }
 
 /// Waits until `count` incidents have been opened. Returns how long the wait took, or `None` if it exceeds `limit`.
@@ -60,7 +62,7 @@ pub fn wait_done(rig: &Rig, limit: Duration) -> Option<Duration> {
 
 /// Waits until all work is done and the `pd_pressure` metric is back to 0.
 pub fn recovered(rig: &Rig, limit: Duration) -> Option<Duration> {
-    let is_calm = || metric(rig, "pd_pressure{}") == 0.0 && metric(rig, "pd_events_waiting{}") == 0.0;
+    let is_calm = || metric(rig, "pd_pressure") == 0.0 && metric(rig, "pd_events_waiting") == 0.0;
     Some(wait(limit, is_calm)? + wait_done(rig, limit)?)
 }
 

@@ -201,11 +201,11 @@ pub fn entry(n: u64, bytes: usize) -> Entry {
 pub fn noise(seed: u64, bytes: usize) -> Bytes {
     let mut state = seed.wrapping_mul(2) + 1;
     let mut noise = vec![0; bytes.next_multiple_of(8)];
-    for word in noise.chunks_exact_mut(8) {
+    for word in noise.as_chunks_mut().0 {
         state ^= state << 13;
         state ^= state >> 7;
         state ^= state << 17;
-        word.copy_from_slice(&state.to_le_bytes());
+        *word = state.to_le_bytes();
     }
     noise.truncate(bytes);
     noise.into()

@@ -172,14 +172,14 @@ pub fn compile(source: &str, result: &str, flags: &[&str]) -> PathBuf {
     let folder = executable.parent().unwrap();
     let temporary = folder.join(format!("{result}.{}", std::process::id()));
     let path = folder.join(result);
-    let output = Command::new("cc")
-        .args(["-std=gnu11", "-O2", "-Wall", "-Wextra", "-Werror"])
+    let output = Command::new(std::env::var_os("CC").unwrap_or_else(|| "cc".into()))
+        .args(["-std=gnu23", "-O2", "-Wall", "-Wextra", "-Werror"])
         .args(flags)
         .arg("-o")
         .arg(&temporary)
         .arg(source)
         .output()
-        .expect("a C compiler called cc");
+        .expect("a C23 compiler, in CC or called cc");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     fs::rename(temporary, &path).unwrap();
     path

@@ -244,7 +244,7 @@ pub(super) async fn rule(session: &mut Session, command: Rule) -> anyhow::Result
             };
             let call = endpoints::CREATE_NOTIFICATION_RULE.send_to(&edit.user.head.id, One(new.clone()));
             edit.submit(session, call, &new, &description).await?;
-            let contact_method = format!("{} {}", channel_name(method), &method.address);
+            let contact_method = format!("{} {}", channel_name(method), method.address);
             let line = file::NotificationRule {
                 urgency: args.urgency.clone(),
                 contact_method,

@@ -25,7 +25,6 @@ pub(super) fn environment() -> &'static Environment<'static> {
 fn build() -> Environment<'static> {
     let mut environment = Environment::empty();
     environment.set_debug(false);
-    environment.set_fuel(Some(super::FUEL));
     environment.set_undefined_behavior(UndefinedBehavior::Chainable);
     environment.add_test("defined", tests::is_defined);
     environment.add_test("undefined", tests::is_undefined);
@@ -49,16 +48,25 @@ fn build() -> Environment<'static> {
     environment.add_filter("lower", filters::lower);
     environment.add_filter("upper", filters::upper);
     environment.add_filter("trim", filters::trim);
-    environment.add_filter("length", filters::length);
+    environment.add_filter("length", |value: &Value| filters::length(defined(value)?));
     environment.add_filter("default", filters::default);
     environment.add_filter("int", filters::int);
     environment.add_filter("float", filters::float);
     environment.add_filter("string", filters::string);
-    environment.add_filter("first", filters::first);
-    environment.add_filter("last", filters::last);
+    environment.add_filter("first", |value: &Value| filters::first(defined(value)?));
+    environment.add_filter("last", |value: &Value| filters::last(defined(value)?.clone()));
     environment.add_filter("abs", filters::abs);
     environment.add_filter("round", filters::round);
     environment
+}
+
+/// Fails for a missing field, which MiniJinja would treat as empty. Otherwise, a rule that drops events if
+/// `custom_details.hosts|length == 0` would also drop every event that has no such field.
+fn defined(value: &Value) -> Result<&Value, Error> {
+    if value.is_undefined() {
+        return Err(Error::new(ErrorKind::InvalidOperation, "the field is missing"));
+    }
+    Ok(value)
 }
 
 fn both_strings<'a>(text: &'a Value, other: &'a Value) -> Option<(&'a str, &'a str)> {

@@ -1,8 +1,8 @@
 //! Conditions and templates over the fields of an event. They are MiniJinja expressions, restricted to a fixed set
 //! of tests and filters.
 //!
-//! An expression has no loops, assignments, functions or regular expressions. It is limited to 1,000 characters and
-//! [`FUEL`] evaluation steps. Together, the expressions evaluated for one event may read at most [`WORK_MAX`]
+//! An expression has no loops, assignments, functions or regular expressions. It is limited to 1,000
+//! characters. Together, the expressions evaluated for one event may read at most [`WORK_MAX`]
 //! bytes. This limit is checked before each evaluation. As a result, evaluation finishes quickly, needs little
 //! memory, and gives the same result on every server. A field that is missing from an event is undefined: it is not
 //! equal to any value and does not contain any value.
@@ -32,8 +32,6 @@ pub use work::WORK_MAX;
 
 /// Maximum length of an expression or a template, in characters.
 pub const CHARS_MAX: usize = 1_000;
-/// Maximum number of steps in one evaluation.
-pub const FUEL: u64 = 10_000;
 /// Maximum length of a rendered template, in characters. Longer output is truncated.
 pub(crate) const RENDERED_CHARS_MAX: usize = 4_096;
 
@@ -247,6 +245,10 @@ mod tests {
     #[test]
     fn evaluation_failure_returns_an_error() {
         let error_for = |text: &str| Condition::new(text).holds(&fields()).unwrap_err();
+        for filter in ["length", "first", "last"] {
+            let error = error_for(&format!("not custom_details.absent|{filter}"));
+            assert!(error.contains("the field is missing"), "{filter}: {error}");
+        }
         assert!(error_for("summary + 1 > 2").contains("operation"), "{}", error_for("summary + 1 > 2"));
         assert!(
             error_for("summary|int > 2").starts_with("invalid operation"),

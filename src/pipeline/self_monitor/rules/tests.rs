@@ -173,7 +173,7 @@ fn relay_incident_stays_open_until_relay_accepts_email() {
     };
     let mut sim = Simulation::new(2);
     sim.run(10, |_, _| sample(None));
-    sim.run(300, |n, _| sample(Some("relay denied; log in").filter(|_| n == 1)));
+    sim.run(300, |n, _| sample((n == 1).then_some("relay denied; log in")));
     sim.run(200, |_, _| sample(None));
     let history: Vec<_> = sim.history.iter().filter_map(|line| line.split_once(": ")).collect();
     assert_eq!(history[0], ("16", "pd/relay/smtp://mx:25 opens"));

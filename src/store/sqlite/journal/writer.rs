@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use pd_base::clock::SharedClock;
 use rusqlite::Connection;
+use rusqlite::hooks::Wal;
 use tokio::sync::{mpsc, watch};
 
 use super::batch::Batch;
@@ -43,18 +44,20 @@ pub(super) struct Writer {
 }
 
 thread_local! {
-    /// Number of pages in the WAL after this thread's last commit. It is a thread-local because the WAL hook must
-    /// be a plain function.
+    /// Number of pages in the WAL after this thread's last commit. The WAL hook sets it.
     static WAL_PAGES: Cell<u32> = const { Cell::new(0) };
 }
 
 impl Writer {
     /// Runs until the store is dropped, or until a failed commit leaves the state of the disk unknown.
     pub(super) fn run(mut self) {
-        self.conn.wal_hook(Some(|_, pages| {
+        let hooked = self.conn.wal_hook(Some(|_: &mut Wal, pages: i32| {
             WAL_PAGES.set(pages.unsigned_abs());
             Ok(())
         }));
+        if let Err(error) = hooked {
+            return self.report_fatal(&error.to_string());
+        }
         let mut schedule = checkpoint::CheckpointSchedule::default();
         while let Some(first) = self.ops.blocking_recv() {
             let (writes, checkpoints) = self.collect_batch(first);

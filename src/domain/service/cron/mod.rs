@@ -2,6 +2,8 @@
 //!
 //! Expressions are interpreted as in Vixie cron, which gives special treatment to fields that begin with `*`.
 
+mod legacy;
+
 use std::sync::Arc;
 
 use croner::parser::CronParser;
@@ -62,7 +64,10 @@ impl Cron {
     /// fields. Otherwise, it need only match one of them.
     fn parsed(&self) -> Result<croner::Cron, croner::errors::CronError> {
         let [_, _, day, _, weekday] = self.stars();
-        CronParser::builder().dom_and_dow(day || weekday).build().parse(&self.expression)
+        let parser = CronParser::builder().dom_and_dow(day || weekday).build();
+        parser
+            .parse(&self.expression)
+            .or_else(|error| parser.parse(&legacy::normalize(&self.expression)).map_err(|_| error))
     }
 
     /// Returns whether each field begins with `*`.
@@ -148,10 +153,39 @@ mod tests {
     }
 
     #[test]
+    fn irregular_expressions_that_earlier_releases_accepted_keep_their_meaning() {
+        let at = Timestamp::parse("2026-01-05T12:10:00+01:00").unwrap();
+        for (irregular, regular) in [
+            ("0,30, 6,,18 * * ,mon", "0,30 6,18 * * 1"),
+            ("0 0 * * */FRI", "0 0 * * */5"),
+            ("0 0 * * SUN6", "0 0 * * 6"),
+            ("0 0 * MON fri-sun,", "0 0 * 1 5-7"),
+            ("0 0 15W5 * *", "0 0 15W * *"),
+            ("0 0 * * 5#2L", "0 0 * * 5L"),
+            ("0 0 * * 5LL", "0 0 * * 5L"),
+            ("0 0 13 * L", "0 0 13 * *"),
+            ("0 0 , * wed", "0 0 * * 3"),
+            ("0 0 13 * +,5,L", "0 0 13 * +5"),
+        ] {
+            assert_eq!(cron(irregular).check(at), Ok(()), "{irregular}");
+            assert_eq!(cron(irregular).next_after(at), cron(regular).next_after(at), "{irregular}");
+        }
+    }
+
+    #[test]
     fn invalid_or_impossible_expression_is_rejected() {
-        for expression in
-            ["", "* * * *", "0 0 6 * * *", "61 * * * *", "*/0 * * * *", "0 0 30 2 *", "@reboot", "ä * * * *"]
-        {
+        for expression in [
+            "",
+            "* * * *",
+            "0 0 6 * * *",
+            "61 * * * *",
+            "*/0 * * * *",
+            "0 0 30 2 *",
+            "@reboot",
+            "0 , * * *",
+            "0 0 * * L",
+            "ä * * * *",
+        ] {
             assert!(
                 cron(expression).check(Timestamp::EPOCH).unwrap_err().contains("such as"),
                 "{expression}"
