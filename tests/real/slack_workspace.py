@@ -22,7 +22,6 @@ from slack_sdk.signature import SignatureVerifier
 
 Json = dict[str, Any]
 
-NODE = CLIENTS / "node24/bin/node"
 EMULATE = CLIENTS / "emulate/node_modules/.bin/emulate"
 PORT = 8480
 BOT_TOKEN = "xoxb-pd"
@@ -48,7 +47,7 @@ class SignedRequest:
 
 
 class Handler(BaseHTTPRequestHandler):
-    server: "Endpoint"
+    server: Endpoint
 
     def do_POST(self) -> None:
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
@@ -96,7 +95,7 @@ class Workspace:
         }
         # JSON is valid YAML.
         (rig.home / "seed.yaml").write_text(json.dumps({"slack": seed}))
-        rig.start(f"{NODE} {EMULATE} start --service slack --port {PORT} --seed seed.yaml")
+        rig.start(f"node {EMULATE} start --service slack --port {PORT} --seed seed.yaml")
         members = until(lambda: self.api("ann", "users.list"))["members"]
         self.ids = {member["name"]: member["id"] for member in members}
         self.team_id = self.api("ann", "auth.test")["team_id"]

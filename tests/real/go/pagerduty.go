@@ -94,8 +94,8 @@ func configuration(c *pd.Client) {
 	check("ListServices")(c.ListServicesPaginated(ctx, pd.ListServiceOptions{Includes: []string{"integrations", "escalation_policies"}}))
 	check("UpdateService")(c.UpdateServiceWithContext(ctx, *need(c.GetServiceWithContext(ctx, service.ID, &pd.GetServiceOptions{}))("GetService")))
 	for _, given := range []pd.Integration{
-		{APIObject: pd.APIObject{Type: "events_api_v2_inbound_integration"}, Name: "events"},
-		{APIObject: pd.APIObject{Type: "generic_email_inbound_integration"}, Name: "mail", IntegrationEmail: "blog@pd.test"},
+		{Type: "events_api_v2_inbound_integration", Name: "events"},
+		{Type: "generic_email_inbound_integration", Name: "mail", IntegrationEmail: "blog@pd.test"},
 	} {
 		made := need(c.CreateIntegrationWithContext(ctx, service.ID, given))("CreateIntegration")
 		made = need(c.GetIntegrationWithContext(ctx, service.ID, made.ID, pd.GetIntegrationOptions{}))("GetIntegration")
