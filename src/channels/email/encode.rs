@@ -212,6 +212,18 @@ mod tests {
     }
 
     #[test]
+    fn domain_may_contain_an_underscore() {
+        let from = address::mailbox("pd@mail_relay").unwrap();
+        let mut message = fixture::message();
+        message.to.address = "ann@corp_mail.example".into();
+        let email = String::from_utf8(encode_message(&message, &from, None).unwrap().bytes).unwrap();
+        assert!(
+            email.contains("From: pd@mail_relay") && email.contains("<ann@corp_mail.example>"),
+            "{email}"
+        );
+    }
+
+    #[test]
     fn title_cannot_inject_html_or_headers() {
         let mut message = fixture::message();
         message.kind = MessageKind::Incidents(vec![fixture::about(
