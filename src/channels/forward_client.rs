@@ -104,7 +104,7 @@ impl Client for Forwarder {
                 }
             }
             let authorize = |request: reqwest::RequestBuilder| match authorization {
-                Some(value) => request.header(http::header::AUTHORIZATION, value),
+                Some(value) => request.header(http::header::AUTHORIZATION, value.as_bytes()),
                 None => request,
             };
             Some(self.receivers.post(url.as_str(), body.to_string().into_bytes(), authorize).await)

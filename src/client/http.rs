@@ -340,7 +340,7 @@ impl Client {
                         authorization(token.reveal(), self.target.is_pagerduty())
                     }
                 };
-                call.header(AUTHORIZATION, value)
+                call.header(AUTHORIZATION, value.as_bytes())
             }
             None => call,
         }
@@ -369,21 +369,21 @@ impl Client {
             // PagerDuty requires the user's email address when an account-level token is used.
             let from = self.target.from.as_ref().filter(|_| request.with_token);
             if let Some(from) = from.filter(|_| request.method != Method::GET) {
-                call = call.header(FROM, from);
+                call = call.header(FROM, from.as_bytes());
             }
         } else {
             if !request.pd_query.is_empty() {
                 call = call.query(&request.pd_query);
             }
             if let Some(key) = &request.key {
-                call = call.header("Idempotency-Key", key);
+                call = call.header("Idempotency-Key", key.as_bytes());
             }
             if let Some((name, time)) = request.event_time.map(EventTime::header) {
                 call = call.header(name, time);
             }
         }
         if let Some(id) = &request.event_id {
-            call = call.header("Idempotency-Key", id);
+            call = call.header("Idempotency-Key", id.as_bytes());
         }
         if let Some(body) = &request.body {
             call = call.json(body);

@@ -48,6 +48,15 @@ async fn request_has_expected_headers_and_signature() {
 }
 
 #[tokio::test]
+async fn custom_header_may_contain_any_language() {
+    let server = Server::start();
+    let mut message = fixture::message_to(server.url());
+    message.to.headers = vec![("X-Team".into(), "Zürich".into())];
+    assert_eq!(webhook(&["127.0.0.0/8"], LONG_TIMEOUT).send(&message).await, Outcome::sent("202 Accepted"));
+    assert_eq!(server.wait_for(1, LONG_TIMEOUT)[0].header("x-team"), "Zürich");
+}
+
+#[tokio::test]
 async fn http_response_determines_outcome() {
     let seconds = |n| Some(Duration::from_secs(n));
     for (mode, expected, after) in [

@@ -49,7 +49,7 @@ async fn response_body(
         request = request.header(header::HOST, host);
     }
     if let Some(key) = call.key {
-        request = request.header("idempotency-key", key);
+        request = request.header("idempotency-key", key.as_bytes());
     }
     let body = call.body.map(|body| body.to_string()).unwrap_or_default();
     let request = request.body(Body::from(body)).map_err(|error| internal(&error))?;

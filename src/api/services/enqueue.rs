@@ -29,7 +29,7 @@ async fn enqueue(cx: RequestContext, Path(id): Path<String>, request: Request) -
     let integration = service.events_integration().ok_or_else(|| {
         Error::invalid(format!("service `{}` has no integration that accepts events", service.name))
     })?;
-    let key = HeaderValue::from_str(integration.routing_key.as_str())
+    let key = HeaderValue::from_bytes(integration.routing_key.as_str().as_bytes())
         .map_err(|error| Error::internal(error.to_string()))?;
     let (head, mut body) = request.into_parts();
     if !cx.principal().is_admin() && cx.state.has_protected_teams() {

@@ -107,7 +107,8 @@ impl Browser {
 
     /// Redirects to `path`. The location is relative, because a proxy may have changed the scheme and the host.
     pub(crate) fn redirect(&self, path: &str) -> Response {
-        (StatusCode::SEE_OTHER, [(header::LOCATION, format!("{}{path}", self.root()))]).into_response()
+        let location = format!("{}{path}", self.root());
+        (StatusCode::SEE_OTHER, [(header::LOCATION, location.as_bytes())]).into_response()
     }
 
     /// Redirects to the sign-in page, which then continues to `next`.

@@ -71,7 +71,9 @@ impl Transport for Webhook {
             let signature = message.to.secret.as_ref().map(|secret| signature::sign(secret, &body));
             let complete = |request: reqwest::RequestBuilder| {
                 let headers = message.to.headers.iter();
-                let request = headers.fold(request, |request, (name, value)| request.header(&**name, value));
+                // As a string, a header value could only be ASCII.
+                let request =
+                    headers.fold(request, |request, (name, value)| request.header(&**name, value.as_bytes()));
                 let request = request.header(ID_HEADER, event::message_id(message));
                 match signature {
                     Some(signature) => request.header(signature::HEADER, signature),
