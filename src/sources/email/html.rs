@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use mail_parser::decoders::html::html_to_text;
 use regex::Regex;
 
-static REWRITES: LazyLock<[(Regex, &str); 5]> = LazyLock::new(|| {
+static REWRITES: LazyLock<[(Regex, &str); 6]> = LazyLock::new(|| {
     [
         (r"<style.*?(</style>|$)|<script.*?(</script>|$)|<title.*?(</title>|$)", ""),
         (r#"<a\s[^<>]*href=["'](https?://[^"'<>]+)["'][^<>]*>([^<]*)</a>"#, "$2 ($1)"),
@@ -14,6 +14,9 @@ static REWRITES: LazyLock<[(Regex, &str); 5]> = LazyLock::new(|| {
         (r#"<blockquote[^<>]*>|<div[^<>]*(gmail_quote|divRplyFwdMsg|yahoo_quoted)[^<>]*>"#, "<br>&gt; "),
         (r"</?(div|tr|li|h[1-6]|table|hr|br|p|pre)([\s/][^<>]*)?>", "<br>"),
         (r"</t[dh]>", " "),
+        // Remove attributes, because one with an unclosed quote would hide the text that follows. A tag that seems
+        // to end in `->` is left alone, as that may be the end of a comment.
+        (r"<([a-z][a-z0-9:]*)\s[^>]*[^->]>", "<$1>"),
     ]
     .map(|(pattern, replacement)| {
         (Regex::new(&format!("(?is){pattern}")).expect("a valid pattern"), replacement)

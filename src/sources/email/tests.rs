@@ -203,6 +203,19 @@ fn different_emails_sharing_a_message_id_are_not_duplicates() {
 }
 
 #[test]
+fn unclosed_quote_in_an_html_attribute_hides_no_text() {
+    for html in [
+        r#"<p><a href="http://mon/db1>db1</a> is CRITICAL</p>"#,
+        "<a href=http://mon/?q='db1>db1</a> is CRITICAL",
+        r#"<a href="http://mon/db1”>db1</a> is <b class="red">CRITICAL</b>"#,
+        "<FONT\nface='Arial>db1 is</FONT> CRITICAL",
+        "<!-- <a href=old -->db1 is CRITICAL",
+    ] {
+        assert_eq!(html::to_text(html), "db1 is CRITICAL", "{html}");
+    }
+}
+
+#[test]
 fn html_blockquote_is_excluded_from_reply() {
     let text = html::to_text("<div>snooze 2h</div><blockquote type=cite><p>resolve</p>");
     assert_eq!(pd_domain::notification::reply::strip_quotation(&text), "snooze 2h");
