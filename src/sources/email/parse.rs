@@ -1,11 +1,15 @@
 //! Parses an email. Parsing never fails: input without headers is treated as plain text.
 
 use std::borrow::Cow;
+use std::sync::LazyLock;
 
-use mail_parser::{AddressList, Charset, Encoding, HeaderName, Message, MessageParser, MessagePart};
+use mail_parser::{
+    AddressList, Charset, Encoding, HeaderForm, HeaderName, Message, MessageParser, MessagePart,
+};
 use pd_base::details::one_line;
 use pd_base::encoding;
 use pd_domain::event::{NAME_CHARS_MAX, SUMMARY_CHARS_MAX, ellipsis};
+use regex::bytes::Regex;
 
 use super::{Author, Collector, Email, headers, html};
 
@@ -55,7 +59,7 @@ impl Email {
                 .chain(addresses(head.to()))
                 .chain(addresses(head.cc()))
                 .collect(),
-            subject: ellipsis(&one_line(head.subject().unwrap_or_default()), SUMMARY_CHARS_MAX).to_string(),
+            subject: subject(&head),
             text,
             attached_text: String::new(),
             attachments,
@@ -88,6 +92,17 @@ pub(super) fn paragraphs<'a>(texts: impl IntoIterator<Item = &'a String>) -> Str
 pub(super) fn header(head: &Message<'_>, name: &str) -> String {
     let first = head.headers().all(name).next();
     first.map(|field| String::from_utf8_lossy(field.raw_value()).trim().to_lowercase()).unwrap_or_default()
+}
+
+/// Decodes the subject. An encoded word that touches plain text is set off by a space, because the filters and dedup
+/// keys of existing integrations were made from such subjects.
+fn subject(head: &Message<'_>) -> String {
+    static ENCODED_WORD: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"(?-u)\s*(=\?[^?\s]+\?[BbQq]\?[^?]*\?=)\s*").expect("a valid pattern"));
+    let raw = head.headers().get(HeaderName::Subject).map(|field| field.raw_value()).unwrap_or_default();
+    let spaced = ENCODED_WORD.replace_all(raw, b" $1 ");
+    let decoded = HeaderForm::Text.parse(&spaced);
+    ellipsis(&one_line(decoded.value().as_text().unwrap_or_default()), SUMMARY_CHARS_MAX).to_string()
 }
 
 fn addresses(header: Option<AddressList<'_>>) -> Vec<String> {

@@ -47,6 +47,19 @@ fn charsets_and_transfer_encodings_are_decoded() {
 }
 
 #[test]
+fn encoded_word_in_a_subject_is_set_off_by_one_space() {
+    for (raw, subject) in [
+        ("=?utf-8?q?PROBLEM?=db1", "PROBLEM db1"),
+        ("[x]=?UTF-8?Q?PROBLEM?=:db1", "[x] PROBLEM :db1"),
+        ("a  b   =?utf-8?q?c?=\n\td", "a  b c d"),
+        ("=?utf-8?q?St=C3?=\n =?utf-8?q?=B6r?==?utf-8?b?dW5n?=", "Störung"),
+        ("is x=?y?=z", "is x=?y?=z"),
+    ] {
+        assert_eq!(read(format!("Subject: {raw}\nTo: a@b\n\ntext")).subject, subject, "{raw}");
+    }
+}
+
+#[test]
 fn text_after_large_attachments_is_kept() {
     let part = |n| format!("--b\nContent-Type: application/zip; name={n}.zip\n\n{}", "QUFB\n".repeat(60_000));
     let parts: String = (0..8).map(part).collect();
