@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use askama::Template as _;
 use lettre::Address;
+use lettre::address::Envelope;
 use lettre::message::header::{ContentTransferEncoding, ContentType, HeaderName, HeaderValue};
 use lettre::message::{Body, Mailbox, MessageBuilder, MultiPart, SinglePart};
 use pd_base::address;
@@ -111,7 +112,10 @@ fn envelope(
 ) -> MessageBuilder {
     let since_epoch = Duration::from_millis(u64::try_from(at.as_millis()).unwrap_or_default());
     let automatic = HeaderName::new_from_ascii_str("Auto-Submitted");
-    let builder = lettre::Message::builder();
+    // By default, the library reads the envelope back from the headers, which fails for addresses like `a@[192.0.2.1]`.
+    let route =
+        Envelope::new(Some(from.email.clone()), vec![to.email.clone()]).expect("there is a recipient");
+    let builder = lettre::Message::builder().envelope(route);
     reply_to
         .into_iter()
         .fold(builder, |builder, address| builder.reply_to(address.into()))
@@ -221,6 +225,18 @@ mod tests {
             email.contains("From: pd@mail_relay") && email.contains("<ann@corp_mail.example>"),
             "{email}"
         );
+    }
+
+    #[test]
+    fn quoted_name_and_address_literal_can_be_recipients() {
+        for address in ["\"ann b\"@example.com", "ann@[192.0.2.1]"] {
+            for wants_short in [false, true] {
+                let mut message = fixture::message();
+                (message.to.address, message.to.wants_short) = (address.into(), wants_short);
+                let email = encode_message(&message, &sender(), None).unwrap();
+                assert_eq!(email.envelope.to()[0].to_string(), address);
+            }
+        }
     }
 
     #[test]
