@@ -1,11 +1,11 @@
 //! Conditions and templates over the fields of an event. They are MiniJinja expressions, restricted to a fixed set
 //! of tests and filters.
 //!
-//! An expression has no loops, assignments, functions or regular expressions. It is limited to 1,000
-//! characters. Together, the expressions evaluated for one event may read at most [`WORK_MAX`]
-//! bytes. This limit is checked before each evaluation. As a result, evaluation finishes quickly, needs little
-//! memory, and gives the same result on every server. A field that is missing from an event is undefined: it is not
-//! equal to any value and does not contain any value.
+//! An expression has no loops, assignments, functions or regular expressions. It is limited to 1,000 characters.
+//! Together, the expressions evaluated for one event may read at most [`WORK_MAX`] bytes. This limit is checked
+//! before each evaluation. As a result, evaluation finishes quickly, needs little memory, and gives the same result
+//! on every server. A field that is missing from an event is undefined: it is not equal to any value and does not
+//! contain any value.
 //!
 //! `severity == 'critical' and source is startingwith('db-')`
 //! `custom_details.env|default('prod') == 'prod' and 'timeout' in summary|lower`

@@ -1,9 +1,8 @@
 //! The single writer thread, which commits the queued operations for all journals in one transaction.
 
-use std::cell::Cell;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::mpsc::SyncSender;
 use std::time::Duration;
 
@@ -43,16 +42,13 @@ pub(super) struct Writer {
     pub(super) on_fatal: OnFatal,
 }
 
-thread_local! {
-    /// Number of pages in the WAL after this thread's last commit. The WAL hook sets it.
-    static WAL_PAGES: Cell<u32> = const { Cell::new(0) };
-}
-
 impl Writer {
     /// Runs until the store is dropped, or until a failed commit leaves the state of the disk unknown.
     pub(super) fn run(mut self) {
-        let hooked = self.conn.wal_hook(Some(|_: &mut Wal, pages: i32| {
-            WAL_PAGES.set(pages.unsigned_abs());
+        let wal_pages = Arc::new(AtomicU32::new(0));
+        let after_commit = Arc::clone(&wal_pages);
+        let hooked = self.conn.wal_hook(Some(move |_: &mut Wal, pages: i32| {
+            after_commit.store(pages.unsigned_abs(), Ordering::Relaxed);
             Ok(())
         }));
         if let Err(error) = hooked {
@@ -65,7 +61,7 @@ impl Writer {
                 return self.report_fatal(&reason);
             }
             self.finish_checkpoint(checkpoints);
-            if schedule.is_due(WAL_PAGES.get()) {
+            if schedule.is_due(wal_pages.load(Ordering::Relaxed)) {
                 self.wake_checkpointer();
             }
         }

@@ -7,7 +7,8 @@ use crate::decide::tests::script::{check, run};
 use crate::decide::tests::script_steps::{assert_rejected, key_of};
 use crate::evolve::snapshot;
 use crate::id::HeartbeatId;
-use crate::service::heartbeat::{HeartbeatChange, NewHeartbeat};
+use crate::service::cron::Cron;
+use crate::service::heartbeat::{Heartbeat, HeartbeatChange, NewHeartbeat};
 
 #[test]
 fn missed_heartbeat_keeps_incident_open_until_next_ping() {
@@ -106,6 +107,15 @@ fn delayed_ping_uses_its_original_timestamp() {
         "925s: heartbeat missed, #1 opened, #1 level 1 ann, page ann
          20m: heartbeat missed",
     );
+}
+
+#[test]
+fn heartbeat_with_an_unreadable_cron_expression_is_due_after_its_grace_period() {
+    let (world, _) = run("heartbeat job 10m 5m");
+    let mut heartbeat = Heartbeat::clone(world.state.heartbeats.values().next().unwrap());
+    heartbeat.cron = Some(Cron { expression: "unreadable".into(), time_zone: "UTC".into() });
+    let pinged_at = heartbeat.created_at;
+    assert!(heartbeat.due_after(pinged_at) <= pinged_at.plus(Duration::from_mins(6)));
 }
 
 #[test]
