@@ -6,17 +6,27 @@ use std::sync::LazyLock;
 use mail_parser::decoders::html::html_to_text;
 use regex::Regex;
 
-static REWRITES: LazyLock<[(Regex, &str); 6]> = LazyLock::new(|| {
+/// Applied in order. Where markup is broken, they show too much text rather than too little, because an email filter
+/// may depend on it.
+static REWRITES: LazyLock<[(Regex, &str); 11]> = LazyLock::new(|| {
+    let hidden = |tag| format!(r"<{tag}.*?(?:</{tag}>|(</head>|<(?:body|p|div|table)[\s>])|$)");
+    let [style, script, title] = ["style", "script", "title"].map(hidden);
     [
-        (r"<style.*?(</style>|$)|<script.*?(</script>|$)|<title.*?(</title>|$)", ""),
+        (r"<!-->|<!--.*?-->", ""),
+        (r"<!--|<(style|script|title)(\s[^<>]*)?/>", ""),
+        // If one of these elements is not closed, it ends where the body's markup begins.
+        (&*style, "$1"),
+        (&*script, "$1"),
+        (&*title, "$1"),
+        // Keep text that only looks like a tag, as in `free<threshold` and `<db-1>`.
+        (r#"<([a-z][^<>="]*(?:<|$)|[a-z]\w*[-.@][^\s<>]*>)"#, "&lt;$1"),
         (r#"<a\s[^<>]*href=["'](https?://[^"'<>]+)["'][^<>]*>([^<]*)</a>"#, "$2 ($1)"),
         // Mark the start of quoted text, because that is where a reply ends.
         (r#"<blockquote[^<>]*>|<div[^<>]*(gmail_quote|divRplyFwdMsg|yahoo_quoted)[^<>]*>"#, "<br>&gt; "),
         (r"</?(div|tr|li|h[1-6]|table|hr|br|p|pre)([\s/][^<>]*)?>", "<br>"),
         (r"</t[dh]>", " "),
-        // Remove attributes, because one with an unclosed quote would hide the text that follows. A tag that seems
-        // to end in `->` is left alone, as that may be the end of a comment.
-        (r"<([a-z][a-z0-9:]*)\s[^>]*[^->]>", "<$1>"),
+        // Remove attributes, because one with an unclosed quote would hide the text that follows.
+        (r"<([a-z][a-z0-9:]*)\s[^>]*>", "<$1>"),
     ]
     .map(|(pattern, replacement)| {
         (Regex::new(&format!("(?is){pattern}")).expect("a valid pattern"), replacement)

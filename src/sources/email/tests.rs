@@ -229,6 +229,22 @@ fn unclosed_quote_in_an_html_attribute_hides_no_text() {
 }
 
 #[test]
+fn broken_html_hides_no_text() {
+    for (html, text) in [
+        ("<head><title/></head><body>CRITICAL", "CRITICAL"),
+        (r#"<script src="x.js"/><style type="text/css" />CRITICAL"#, "CRITICAL"),
+        ("<head><style>p{}</head><body>CRITICAL", "CRITICAL"),
+        ("<title>db1<p>CRITICAL</p>", "CRITICAL"),
+        ("<style><!-- p{} --></style><!-->CRITICAL<!-- hidden -->", "CRITICAL"),
+        ("<!-- header -><p>CRITICAL</p>", "header ->\nCRITICAL"),
+        ("<p>free<threshold CRITICAL</p>", "free<threshold CRITICAL"),
+        ("<p>on <db-1>, mail <ops@example.org><o:p></o:p></p>", "on <db-1>, mail <ops@example.org>"),
+    ] {
+        assert_eq!(html::to_text(html), text, "{html}");
+    }
+}
+
+#[test]
 fn html_blockquote_is_excluded_from_reply() {
     let text = html::to_text("<div>snooze 2h</div><blockquote type=cite><p>resolve</p>");
     assert_eq!(pd_domain::notification::reply::strip_quotation(&text), "snooze 2h");
