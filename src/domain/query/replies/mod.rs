@@ -1,5 +1,6 @@
 //! Interprets a reply: who wrote it, which incidents it is about, and whether its author may act on them.
 
+mod bundle;
 mod cover;
 mod grant;
 mod operations;

@@ -18,7 +18,7 @@ use pd_base::mutants::{self, Mutant};
 use pd_base::time::Timestamp;
 
 use super::operations::{Changes, authorize_reply, effect};
-use super::{cover, unrecorded};
+use super::{bundle, cover, unrecorded};
 use crate::access::actor::Agent;
 use crate::command::Operation;
 use crate::id::{ContactMethodId, IncidentNumber, UserId};
@@ -237,6 +237,7 @@ impl<'a> Context<'a> {
         let reply_to = match &self.reply.from {
             Author::Token(grant) => {
                 let (user, _) = *self.methods.first().ok_or(ReplyRejection::Removed)?;
+                bundle::check_resolve(self.state, &grant.incidents, &self.reply.said, words)?;
                 return narrow(ReplyTarget { user, incidents: grant.incidents.clone() }, &words.target);
             }
             Author::Address { reply_to, .. } => reply_to.as_ref(),

@@ -172,6 +172,18 @@ fn permissions_are_checked_when_reply_arrives() {
 }
 
 #[test]
+fn emailed_resolve_must_say_which_incidents_of_a_bundle_it_means() {
+    check(&[
+        ("page a,b; token 1,2; mail resolve", "which? [#1, #2] = tt"),
+        ("page a,b; token 1,2; mail Fixed, b is back", "which? [#1, #2] = tt"),
+        ("page a,b; token 1,2; mail resolve 2", "[Resolved] [#2] = tr"),
+        ("page a,b; token 1,2; mail resolve all", "[Resolved] [#1, #2] = rr"),
+        ("page a,b; token 1,2; mail resolve 2; mail resolve", "[Resolved] [#2]; [Resolved] [#1, #2] = rr"),
+        ("page a,b; token 1,2; mail ack", "[Acknowledged] [#1, #2] = aa"),
+    ]);
+}
+
+#[test]
 fn replies_to_messages_from_before_restore_are_rejected() {
     check(&[
         ("page a; token 1; restore; mail ack", "OtherEpoch = t"),

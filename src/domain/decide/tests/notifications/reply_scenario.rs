@@ -233,7 +233,9 @@ impl Scenario {
             }
             "token" => {
                 let method = self.world.state.users[&self.world.user("ann")].contact_methods[0].id;
-                self.token = Some(ReplyGrant::new(&self.world.state, method, vec![number()], self.world.now));
+                let incidents =
+                    rest.split(',').map(|number| IncidentNumber::new(number.parse().unwrap())).collect();
+                self.token = Some(ReplyGrant::new(&self.world.state, method, incidents, self.world.now));
             }
             // `undelivered N` reports message N as undelivered, and assumes that the message was about incident N.
             "undelivered" => {
