@@ -111,8 +111,8 @@ impl Translation {
             }
         }
         let bodies = encode_all(&events).into_iter().zip(targets);
-        let events =
-            bodies.map(|(body, (key, event_options))| event(key, redacted.identity(), body, event_options));
+        let events = bodies
+            .map(|(body, (key, event_options))| event(key, redacted.alert_identity(), body, event_options));
         Self { email, events: events.chain(ignored).collect() }
     }
 }
@@ -169,11 +169,10 @@ impl Inbound {
         let untagged = address
             .split_once('+')
             .and_then(|(name, rest)| Some(format!("{name}@{}", rest.rsplit_once('@')?.1)));
+        let exact = [Some(address.clone()), untagged].into_iter().flatten();
+        let candidates: Vec<_> = exact.flat_map(|form| [form.clone(), with_unicode_domain(&form)]).collect();
         let find = |state: &State| {
-            let key = state
-                .email_addresses
-                .get(&address)
-                .or_else(|| state.email_addresses.get(untagged.as_ref()?))?;
+            let key = candidates.iter().find_map(|candidate| state.email_addresses.get(candidate))?;
             Some(Recipient::Integration(state.integration_with_key(*key)?.1.clone()))
         };
         let error = match token {
@@ -285,4 +284,10 @@ impl Inbound {
         self.intake().handled(ORIGIN, &email.subject, "reply to a page");
         Ok(())
     }
+}
+
+/// Decodes a domain from Punycode, which is how mail servers send an international domain.
+fn with_unicode_domain(address: &str) -> String {
+    let Some((name, domain)) = address.rsplit_once('@') else { return address.to_owned() };
+    fold_name(&format!("{name}@{}", url::quirks::domain_to_unicode(domain)))
 }

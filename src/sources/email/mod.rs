@@ -66,4 +66,10 @@ impl Email {
         (!id.is_empty() || !date.is_empty())
             .then(|| [id, date, &from.join(","), subject, text, attached_text].join("\n"))
     }
+
+    /// Like [`Self::identity`], but a date alone is not enough. A device with a stopped clock repeats the
+    /// same email when a problem returns, and that must page again.
+    pub fn alert_identity(&self) -> Option<String> {
+        self.identity().filter(|_| self.id.is_some())
+    }
 }

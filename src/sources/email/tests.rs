@@ -216,6 +216,17 @@ fn different_emails_sharing_a_message_id_are_not_duplicates() {
 }
 
 #[test]
+fn alert_without_a_message_id_is_never_a_duplicate() {
+    for (head, is_recognized) in [
+        ("Message-ID: <1@ups>\nDate: 5 Jan 2026 03:00", true),
+        ("Message-ID: <1@ups>", true),
+        ("Date: Thu, 1 Jan 1970 00:00:00 +0000", false),
+    ] {
+        assert_eq!(read(format!("{head}\n\non battery")).alert_identity().is_some(), is_recognized, "{head}");
+    }
+}
+
+#[test]
 fn unclosed_quote_in_an_html_attribute_hides_no_text() {
     for html in [
         r#"<p><a href="http://mon/db1>db1</a> is CRITICAL</p>"#,

@@ -59,6 +59,28 @@ fn emails_are_processed_exactly_once_across_restart() {
 }
 
 #[test]
+fn problem_that_returns_pages_again_if_the_device_has_a_stopped_clock() {
+    let rig = Rig::start_with(CONFIG);
+    rig.add_integration(&["email", "--address", DB, "--settings", &path("docs/senders/mail-rules.toml")]);
+    let (mut client, _) = Client::connect(&rig);
+    for status in ["PROBLEM", "OK", "PROBLEM"] {
+        let message =
+            format!("Date: Thu, 1 Jan 1970 00:00:00 +0000\r\nSubject: {status}: disk\r\n\r\nsee the log");
+        expect("250", client.send(DB, message));
+    }
+    expect_incidents(&rig, &["resolved PROBLEM: disk", "triggered PROBLEM: disk"]);
+}
+
+#[test]
+fn international_domain_receives_email_in_its_ascii_form() {
+    let rig = Rig::start_with(CONFIG);
+    rig.add_integration(&["email", "--address", "alarm@bücher.example"]);
+    let (mut client, _) = Client::connect(&rig);
+    expect("250", client.send("alarm+ups@xn--bcher-kva.example", email("1", "on battery")));
+    expect_incidents(&rig, &["triggered on battery"]);
+}
+
+#[test]
 fn auto_replies_are_ignored_unless_integration_accepts_them() {
     let rig = Rig::start_with(CONFIG);
     rig.add_integration(&["email", "--address", DB]);
