@@ -237,7 +237,7 @@ impl<'a> Context<'a> {
         let reply_to = match &self.reply.from {
             Author::Token(grant) => {
                 let (user, _) = *self.methods.first().ok_or(ReplyRejection::Removed)?;
-                bundle::check_resolve(self.state, &grant.incidents, &self.reply.said, words)?;
+                bundle::check_target(self.state, &grant.incidents, &self.reply.said, words)?;
                 return narrow(ReplyTarget { user, incidents: grant.incidents.clone() }, &words.target);
             }
             Author::Address { reply_to, .. } => reply_to.as_ref(),

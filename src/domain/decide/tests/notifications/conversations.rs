@@ -172,7 +172,7 @@ fn permissions_are_checked_when_reply_arrives() {
 }
 
 #[test]
-fn emailed_resolve_must_say_which_incidents_of_a_bundle_it_means() {
+fn emailed_reply_must_say_which_incidents_of_a_bundle_it_means() {
     check(&[
         ("page a,b; token 1,2; mail resolve", "which? [#1, #2] = tt"),
         ("page a,b; token 1,2; mail Fixed, b is back", "which? [#1, #2] = tt"),
@@ -180,6 +180,13 @@ fn emailed_resolve_must_say_which_incidents_of_a_bundle_it_means() {
         ("page a,b; token 1,2; mail resolve all", "[Resolved] [#1, #2] = rr"),
         ("page a,b; token 1,2; mail resolve 2; mail resolve", "[Resolved] [#2]; [Resolved] [#1, #2] = rr"),
         ("page a,b; token 1,2; mail ack", "[Acknowledged] [#1, #2] = aa"),
+        ("page a,b; token 1,2; mail ack only 2", "which? [#1, #2] = tt"),
+        ("page a,b; token 1,2; mail ok, I take #2.", "which? [#1, #2] = tt"),
+        ("page a,b; token 1,2; mail ack all, except 2", "which? [#1, #2] = tt"),
+        ("page a,b; token 1,2; mail resolve 1\nresolve 2", "which? [#1, #2] = tt"),
+        ("page a,b; token 1,2; mail ack 1/2", "which? [#1, #2] = tt"),
+        ("page a,b; token 1,2; mail ack, on db-1 until 2:00", "[Acknowledged, Noted] [#1, #2] = aa"),
+        ("page a,b; token 1,2; mail ack 2, #2 is mine", "[Acknowledged, Noted] [#2] = ta"),
     ]);
 }
 
