@@ -4,11 +4,11 @@
 use std::sync::LazyLock;
 
 use mail_parser::decoders::html::html_to_text;
-use regex::Regex;
+use regex::{Captures, Regex};
 
 /// Applied in order. Where markup is broken, they show too much text rather than too little, because an email filter
 /// may depend on it.
-static REWRITES: LazyLock<[(Regex, &str); 11]> = LazyLock::new(|| {
+static REWRITES: LazyLock<[(Regex, &str); 13]> = LazyLock::new(|| {
     let hidden = |tag| format!(r"<{tag}.*?(?:</{tag}>|(</head>|<(?:body|p|div|table)[\s>])|$)");
     let [style, script, title] = ["style", "script", "title"].map(hidden);
     [
@@ -18,8 +18,10 @@ static REWRITES: LazyLock<[(Regex, &str); 11]> = LazyLock::new(|| {
         (&*style, "$1"),
         (&*script, "$1"),
         (&*title, "$1"),
+        (r"<!\[CDATA\[|\]\]>", ""),
+        (r"&nbsp;?", "&nbsp;"),
         // Keep text that only looks like a tag, as in `free<threshold` and `<db-1>`.
-        (r#"<([a-z][^<>="]*(?:<|$)|[a-z]\w*[-.@][^\s<>]*>)"#, "&lt;$1"),
+        (r#"<([a-z][^<>="]*(?:<|$)|[a-z]\w*(?:[-.@]|://)[^\s<>]*>)"#, "&lt;$1"),
         (r#"<a\s[^<>]*href=["'](https?://[^"'<>]+)["'][^<>]*>([^<]*)</a>"#, "$2 ($1)"),
         // Mark the start of quoted text, because that is where a reply ends.
         (r#"<blockquote[^<>]*>|<div[^<>]*(gmail_quote|divRplyFwdMsg|yahoo_quoted)[^<>]*>"#, "<br>&gt; "),
@@ -33,9 +35,25 @@ static REWRITES: LazyLock<[(Regex, &str); 11]> = LazyLock::new(|| {
     })
 });
 
+static PREFORMATTED: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new(r"(?is)<pre(?:\s[^<>]*)?>(.*?)(?:</pre>|$)").expect("a valid pattern"));
+
 pub(super) fn to_text(html: &str) -> String {
-    let html = REWRITES.iter().fold(html.to_owned(), |html, (pattern, replacement)| {
+    let html = PREFORMATTED
+        .replace_all(html, |pre: &Captures<'_>| format!("<pre>{}</pre>", keep_line_breaks(&pre[1])));
+    let html = REWRITES.iter().fold(html.into_owned(), |html, (pattern, replacement)| {
         pattern.replace_all(&html, *replacement).into_owned()
     });
     html_to_text(&html).lines().map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n")
+}
+
+/// Turns line breaks into `<br>`, except for those inside a tag.
+fn keep_line_breaks(html: &str) -> String {
+    static TAG_OR_BREAK: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"</?[A-Za-z][^<>]*>|\n").expect("a valid pattern"));
+    TAG_OR_BREAK
+        .replace_all(html, |found: &Captures<'_>| {
+            if &found[0] == "\n" { "<br>" } else { &found[0] }.to_owned()
+        })
+        .into_owned()
 }

@@ -185,9 +185,16 @@ fn text(part: MessagePart<'_>) -> String {
         Some(declared) => declared.decode(bytes),
         None => encoding::decode(bytes, charset.as_deref()).text,
     };
-    if part.is_content_type("text", "html") {
+    let text = if part.is_content_type("text", "html") {
         html::to_text(&text)
     } else {
         text.replace("\r\n", "\n").replace('\r', "\n")
-    }
+    };
+    as_seen(&text)
+}
+
+/// Replaces no-break spaces, and removes soft hyphens and zero-width spaces. Nobody can see them, so nobody would put
+/// them in a filter on purpose.
+pub(super) fn as_seen(text: &str) -> String {
+    text.replace('\u{a0}', " ").replace(['\u{ad}', '\u{200b}'], "")
 }

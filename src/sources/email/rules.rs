@@ -192,7 +192,10 @@ impl Compiler {
                 "an integration can have at most {PATTERNS_MAX} conditions and values: remove some"
             ));
         }
-        RegexBuilder::new(source).multi_line(true).size_limit(PATTERN_BYTES_MAX).build().map_err(|error| {
+        let build =
+            |pattern: &str| RegexBuilder::new(pattern).multi_line(true).size_limit(PATTERN_BYTES_MAX).build();
+        // A pattern that was copied from an email may have the invisible characters that its text no longer has.
+        build(&super::parse::as_seen(source)).or_else(|_| build(source)).map_err(|error| {
             let error = error.to_string();
             let reason = error.lines().last().unwrap_or_default().trim_start_matches("error: ");
             format!("`{source}` is not a valid regular expression: {reason}")

@@ -248,10 +248,24 @@ fn broken_html_hides_no_text() {
         ("<title>db1<p>CRITICAL</p>", "CRITICAL"),
         ("<style><!-- p{} --></style><!-->CRITICAL<!-- hidden -->", "CRITICAL"),
         ("<!-- header -><p>CRITICAL</p>", "header ->\nCRITICAL"),
+        ("<p>see <http://mon/db1> <![CDATA[now]]></p>", "see <http://mon/db1> now"),
+        ("<pre class=log>a\n<b\nclass=x>b</b>\n</pre>c\nd", "a\nb\nc d"),
         ("<p>free<threshold CRITICAL</p>", "free<threshold CRITICAL"),
         ("<p>on <db-1>, mail <ops@example.org><o:p></o:p></p>", "on <db-1>, mail <ops@example.org>"),
     ] {
         assert_eq!(html::to_text(html), text, "{html}");
+    }
+}
+
+#[test]
+fn body_filter_matches_the_text_as_it_is_seen() {
+    for body in ["Status:&nbsp;<b>CRITICAL</b>", "Status:&nbspCRITICAL", "Status: CRIT&shy;IC&#8203;AL"] {
+        let email = read(format!("Subject: db1\nContent-Type: text/html\n\n{body}"));
+        // The second pattern was copied from such an email.
+        for pattern in ["Status: CRITICAL", "Status:\u{a0}CRITICAL"] {
+            let filtered = translator(&format!("email_filters = [{{body_regex = '{pattern}'}}]")).unwrap();
+            assert!(filtered.email(&email).is_ok(), "{pattern:?} in {body}");
+        }
     }
 }
 
