@@ -72,6 +72,8 @@ fn user_can_filter_acknowledge_undo_and_reconnect_in_one_session() {
 #[test]
 fn user_can_write_note_in_external_editor() {
     let rig = server_with_incidents(&["alpha-1"]);
+    // This server cannot reach anyone, and its retries would push the note off the last screen of the timeline.
+    assert!(rig.pd(&["ack", "1"]).status.success());
     let editor = ("EDITOR", "sed -i.bak '1s/^/restarted the replica/'");
     let mut screen = Screen::run_pd(&rig, 80, 24, &[], &[editor, ("TMPDIR", "."), ("BROWSER", "echo >seen")]);
     screen.wait_for_text("disk of alpha-1 is full");
