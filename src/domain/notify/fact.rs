@@ -119,7 +119,7 @@ pub enum Fact {
         /// When the check is due, or `None` if there is no other contact method left to try.
         due: Option<Timestamp>,
     },
-    /// A contact method's bundling windows ended early, because the clock was set back.
+    /// A contact method's bundling windows ended early, because the clock was set back or a bundle was full.
     WindowsEnded { channel: Channel, contact: ContactMethodId },
     /// A message that may not have arrived no longer counts toward its contact method's hourly limit, and no longer
     /// holds back other messages. Since format 8.

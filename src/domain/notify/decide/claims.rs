@@ -68,6 +68,24 @@ impl Draft {
         let deadline = self.now.plus(CLAIM_DEADLINE);
         self.emit(Fact::NotificationsClaimed { ids: ids.clone(), process, deadline, at: self.now });
         self.note_claim(&ids);
+        if ids.len() == self.budget.bundle_max {
+            self.release_overflow(ids[0]);
+        }
+    }
+
+    /// Ends the bundling window that a full bundle has started, if urgent notifications did not fit in it. They have
+    /// already waited for one window. Calls and the hourly limit keep their pace.
+    fn release_overflow(&mut self, claimed: NotificationId) {
+        let Some(id) = self.state.notifications.get(&claimed).map(|message| message.queue_id()) else {
+            return;
+        };
+        let Some(queue) = self.state.queues.get(&id) else { return };
+        let (channel, contact) = id;
+        let has_overflow = queue.urgent.waiting.get_min().is_some_and(|(due, _)| *due <= self.now);
+        let is_paced = channel.spec().rings || queue.is_limited(channel, self.now);
+        if has_overflow && !is_paced && self.state.has_format_8() {
+            self.emit(Fact::WindowsEnded { channel, contact });
+        }
     }
 
     /// Chooses up to `room` messages to send to a contact method next.
