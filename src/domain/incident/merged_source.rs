@@ -5,7 +5,8 @@ use std::sync::Arc;
 use pd_base::fields::is_default;
 use serde::{Deserialize, Serialize};
 
-use crate::id::{IncidentNumber, ObjectId, PolicyId, PriorityId, ServiceId, UserId};
+use crate::event::DedupKey;
+use crate::id::{HeartbeatId, IncidentNumber, ObjectId, PolicyId, PriorityId, ServiceId, UserId};
 use crate::incident::Incident;
 use crate::incident::conference_bridge::ConferenceBridge;
 use crate::incident::responder::Responder;
@@ -32,6 +33,9 @@ pub struct MergedSource {
     pub lead: Option<UserId>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub bridge: Option<Arc<ConferenceBridge>>,
+    /// The heartbeats that the source incident reported. Since format 8.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub heartbeats: Vec<HeartbeatId>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -45,5 +49,11 @@ impl Incident {
     pub fn scopes(&self) -> impl Iterator<Item = (ServiceId, PolicyId)> {
         let merged = self.merged.iter().flat_map(|source| source.scopes.iter().copied());
         std::iter::once((self.service, self.policy)).chain(merged)
+    }
+
+    /// Returns the heartbeats that opened this incident or one that was merged into it.
+    pub fn heartbeats(&self) -> impl Iterator<Item = HeartbeatId> {
+        let merged = self.merged.iter().flat_map(|source| source.heartbeats.iter().copied());
+        self.incident_key.as_ref().and_then(DedupKey::heartbeat).into_iter().chain(merged)
     }
 }

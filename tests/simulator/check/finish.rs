@@ -32,6 +32,7 @@ impl Checker {
             violations.extend(self.unplanned_pages());
             violations.extend(self.overdue_work());
             violations.extend(self.unreached_incidents());
+            violations.extend(super::heartbeats::forgotten(self.incidents.state()));
             violations.extend(self.lost_in_transit());
             violations.extend(super::formats::check_upgraded(self.incidents.state(), self.notify.state()));
             // Skip processes that are still frozen, because they never recover.

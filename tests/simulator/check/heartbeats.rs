@@ -5,16 +5,17 @@ use std::time::Duration;
 
 use pd_base::time::Timestamp;
 use pd_domain::fact::Fact;
-use pd_domain::service::heartbeat::Heartbeat;
+use pd_domain::service::heartbeat::{Health, Heartbeat};
 use pd_domain::state::State;
 
 /// Checks a fact about a heartbeat against the state before the fact is applied.
 pub(super) fn check_fact(state: &State, fact: &Fact) -> Option<String> {
     match fact {
         Fact::HeartbeatPostponed { id, due_at } => {
-            // This fact also brings a deadline forward, when a clock is set back or two servers' clocks disagree.
-            let is_earlier = state.heartbeats.get(id)?.beat.due_at.is_some_and(|previous| *due_at < previous);
-            (!is_earlier).then(|| format!("heartbeat {id} is postponed without an outage"))
+            // This fact also sets a deadline when a missed heartbeat's incident is resolved, and brings one forward
+            // when a clock is set back or two servers' clocks disagree.
+            let previous = state.heartbeats.get(id)?.beat.due_at?;
+            (*due_at >= previous).then(|| format!("heartbeat {id} is postponed without an outage"))
         }
         Fact::HeartbeatExtended { id, .. } => {
             let heartbeat = state.heartbeats.get(id)?;
@@ -31,6 +32,22 @@ pub(super) fn check_fact(state: &State, fact: &Fact) -> Option<String> {
         }
         _ => None,
     }
+}
+
+/// Reports missed heartbeats that will never page again, because they have neither a deadline nor an open incident.
+pub(super) fn forgotten(state: &State) -> Vec<String> {
+    let has_open_incident = |id| {
+        let mut open = state.incidents.values().filter(|incident| incident.is_open());
+        open.any(|incident| incident.heartbeats().any(|reported| reported == id))
+    };
+    let waiting = state
+        .heartbeats
+        .values()
+        .filter(|heartbeat| heartbeat.beat.health == Health::Missed && heartbeat.beat.due_at.is_none());
+    waiting
+        .filter(|heartbeat| !has_open_incident(heartbeat.id))
+        .map(|heartbeat| format!("heartbeat {} is missing, but nobody will be paged", heartbeat.id))
+        .collect()
 }
 
 /// Returns the latest end of any outage that overlaps the `window` before the heartbeat's deadline.

@@ -25,6 +25,7 @@ use self::source_order::CloseKind;
 use super::draft::Draft;
 use super::incidents::{acknowledgement, urgency};
 use super::paging::{escalation, hold};
+use super::services::heartbeat_pings;
 use super::system::lifecycle;
 use crate::access::actor::Agent;
 use crate::decide::input::{FailedTrigger, Poison};
@@ -467,6 +468,7 @@ pub(super) fn resolve_alert(
 pub(super) fn resolve(draft: &mut Draft, number: IncidentNumber, by: Agent, reason: ResolveReason) {
     if draft.open_incident(number).is_some() {
         draft.emit(Fact::IncidentResolved { number, by, reason, at: draft.now });
+        heartbeat_pings::rearm_if_resolved(draft, number);
     }
 }
 

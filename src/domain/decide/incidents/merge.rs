@@ -249,6 +249,7 @@ fn fields_to_carry_over(state: &State, source: &Incident, target: &Incident) -> 
         raised_urgency: is_more_urgent(source, target),
         lead: source.lead.filter(|_| target.lead.is_none()),
         bridge: source.conference_bridge.clone().filter(|_| target.conference_bridge.is_none()),
+        heartbeats: source.heartbeats().filter(|_| state.has_format_8()).collect(),
     }
 }
 

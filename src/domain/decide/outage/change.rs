@@ -124,6 +124,7 @@ impl Change {
         match fact {
             Fact::HeartbeatPinged { id, .. }
             | Fact::HeartbeatMissed { id, .. }
+            | Fact::HeartbeatPostponed { id, .. }
             | Fact::HeartbeatMerged { id, .. } => {
                 Some(Self::Heartbeat(*id, Box::new(state.heartbeats.get(id)?.beat.clone())))
             }

@@ -16,6 +16,7 @@ use crate::decide::draft::Draft;
 use crate::decide::events;
 use crate::decide::notifications::{information, publish};
 use crate::decide::paging::{escalation, hold, page};
+use crate::decide::services::heartbeat_pings;
 use crate::fact::Fact;
 use crate::id::{AlertPosition, ContactMethodId, IncidentNumber, UserId};
 use crate::incident::patch::IncidentPatch;
@@ -108,6 +109,7 @@ fn merge_incident(draft: &mut Draft, copy: &IncidentCopy, archived: &[Incident])
     }
     resolve_if_no_alert_is_open(draft, number);
     heartbeats::resolve_if_deleted(draft, number);
+    heartbeat_pings::rearm_if_resolved(draft, number);
     duplicates::settle(draft, &theirs, &result.added, &overlapping, archived);
     release_if_window_changed(draft, number);
     page::decide(draft);

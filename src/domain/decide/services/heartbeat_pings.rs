@@ -1,5 +1,5 @@
 //! Heartbeat pings and deadlines. A missed or failed heartbeat opens an incident, and the next successful ping
-//! resolves it.
+//! resolves it. If the incident is resolved some other way, the heartbeat gets a new deadline.
 //!
 //! A deadline is extended only if `pd` rejected the ping, or if a recorded outage overlaps the time when the ping
 //! was expected. After an outage, the heartbeat counts as having pinged when the outage ended.
@@ -18,9 +18,9 @@ use crate::decide::paging::hold;
 use crate::event::expression::Fields;
 use crate::event::{DedupKey, ellipsis};
 use crate::fact::Fact;
-use crate::id::HeartbeatId;
+use crate::id::{HeartbeatId, IncidentNumber};
 use crate::incident::opening::Cause;
-use crate::incident::{EscalateReason, ResolveReason};
+use crate::incident::{EscalateReason, ResolveReason, Status};
 use crate::service::heartbeat::{CHECK_DELAY_MAX, Health, Heartbeat, LastPing, Ping, PingKind, check_time};
 use crate::span::Span;
 use crate::state::State;
@@ -176,6 +176,32 @@ fn process_missing(draft: &mut Draft, id: HeartbeatId, due_at: Timestamp) {
         }
     };
     open_incident(draft, &heartbeat, &format!("heartbeat {} is missing", heartbeat.name), details.into());
+    // A disabled service opens no incident.
+    rearm(draft, id);
+}
+
+/// Gives the heartbeats of a resolved incident a new deadline, so that a job that is still dead pages again. After a
+/// merge, that waits until the target is resolved.
+pub(crate) fn rearm_if_resolved(draft: &mut Draft, number: IncidentNumber) {
+    let Some(incident) = draft.incident(number) else { return };
+    let Status::Resolved { reason, .. } = incident.status else { return };
+    // Older formats do not record the heartbeats in the target.
+    if matches!(reason, ResolveReason::Merged { .. }) && draft.state.has_format_8() {
+        return;
+    }
+    for id in incident.heartbeats().collect::<Vec<_>>() {
+        rearm(draft, id);
+    }
+}
+
+/// Starts a new period for a missed heartbeat that has neither a deadline nor an open incident.
+fn rearm(draft: &mut Draft, id: HeartbeatId) {
+    let Some(heartbeat) = draft.state.heartbeats.get(&id) else { return };
+    let is_missed = heartbeat.beat.health == Health::Missed && heartbeat.beat.due_at.is_none();
+    if is_missed && !draft.state.open_keys.contains_key(&(heartbeat.service, DedupKey::for_heartbeat(id))) {
+        let due_at = heartbeat.due_after(draft.now);
+        draft.emit(Fact::HeartbeatPostponed { id, due_at });
+    }
 }
 
 fn open_incident(draft: &mut Draft, heartbeat: &Heartbeat, title: &str, details: Arc<str>) {

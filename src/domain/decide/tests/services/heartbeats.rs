@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use crate::command::{CommandResult, Operation, Rejection};
+use crate::command::{CommandResult, Operation, Rejection, ServiceChange};
+use crate::decide::decide;
 use crate::decide::tests::script::{check, run};
 use crate::decide::tests::script_steps::{assert_rejected, key_of};
 use crate::evolve::snapshot;
@@ -39,6 +40,50 @@ fn missed_heartbeat_keeps_incident_open_until_next_ping() {
         "925s: heartbeat missed, #1 opened, #1 in maintenance until 40m
          40m: #1 released (MaintenanceEnded), #1 level 1 ann, page ann",
     );
+}
+
+#[test]
+fn heartbeat_that_is_still_missing_pages_again_after_its_incident_is_resolved() {
+    let opened = "925s: heartbeat missed, #1 opened, #1 level 1 ann, page ann";
+    let resolved = "20m: #1 resolved (Requested), heartbeat waited for until 2125s";
+    check(
+        "heartbeat job 10m 5m; 0m ping job; 20m ann resolve 1; 40m",
+        &format!("{opened}\n{resolved}\n2125s: heartbeat missed, #2 opened, #2 level 1 ann, page ann"),
+    );
+    check(
+        "heartbeat job 10m 5m; 0m ping job; 20m ann resolve 1; 30m ping job; 40m",
+        &format!("{opened}\n{resolved}"),
+    );
+}
+
+#[test]
+fn missed_heartbeat_stays_quiet_while_the_incident_that_it_was_merged_into_is_open() {
+    let merged = "heartbeat job 10m 5m; 0m ping job; 16m trigger a; 17m ann merge 2 1; 18m ann ack 2";
+    for (steps, incidents) in [("3h", 2), ("3h ann resolve 2; 195m", 2), ("3h ann resolve 2; 196m", 3)] {
+        let (world, _) = run(&format!("{merged}; {steps}"));
+        assert_eq!(world.state.incidents.len(), incidents, "{steps}");
+    }
+}
+
+#[test]
+fn heartbeat_that_went_missing_while_its_service_was_disabled_pages_once_it_is_enabled() {
+    let (mut world, _) = run("heartbeat job 10m 5m; disabled; 0m ping job; 1h");
+    assert!(world.state.incidents.is_empty());
+    let change = Box::new(ServiceChange { disabled: Some(false), ..ServiceChange::default() });
+    world.accepts(None, Operation::UpdateService { id: world.service, change });
+    let next_check = world.state.next_due().unwrap();
+    assert!(next_check <= world.now.plus(Duration::from_mins(16)));
+    assert_eq!(decide(&world.state, &[], next_check).state.open_keys.len(), 1);
+}
+
+#[test]
+fn longer_period_applies_to_a_missed_heartbeat_whose_incident_was_resolved() {
+    let (mut world, _) = run("heartbeat job 10m 5m; 0m ping job; 20m ann resolve 1");
+    let id = *world.state.heartbeats.keys().next().unwrap();
+    let day = Duration::from_hours(24);
+    let change = Box::new(HeartbeatChange { period: Some(day), ..HeartbeatChange::default() });
+    world.accepts(None, Operation::UpdateHeartbeat { id, change });
+    assert!(world.state.heartbeats[&id].beat.due_at > Some(world.now.plus(day)));
 }
 
 #[test]

@@ -132,6 +132,22 @@ fn missed_heartbeat_is_checked_against_its_current_settings() {
 }
 
 #[test]
+fn missed_heartbeat_pages_again_after_a_resolve_during_an_outage() {
+    let wait = "db wait; ".repeat(10);
+    for script in [
+        format!("db ping backup; {wait}cut a; a close; a recover"),
+        format!("db ping backup; cut a; {}a close; a recover", "a wait; ".repeat(10)),
+    ] {
+        let mut outage = Outage::new();
+        set_up(&mut outage.world, "heartbeat", "backup 1m 5s");
+        outage.run(&script);
+        assert!(outage.world.state.open_keys.is_empty(), "{script}");
+        outage.run(&format!("{wait}db wait"));
+        assert_eq!(outage.world.state.open_keys.len(), 1, "{script}");
+    }
+}
+
+#[test]
 fn late_start_does_not_resolve_a_missed_heartbeat() {
     let mut outage = Outage::new();
     set_up(&mut outage.world, "heartbeat", "backup 1m 5s");
