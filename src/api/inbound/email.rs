@@ -8,11 +8,12 @@ use futures_util::future::BoxFuture;
 use http::StatusCode;
 use pd_base::clock::within;
 use pd_base::mutex::Mutex;
+use pd_base::time::Timestamp;
 use pd_domain::event::options::EventOptions;
 use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::id::IntegrationId;
 use pd_domain::object::fold_name;
-use pd_domain::service::Integration;
+use pd_domain::service::{Integration, address_spellings};
 use pd_domain::state::State;
 use pd_pipeline::ingest::{Content, Origin, RejectReason, Translated};
 use pd_pipeline::keyring::Keyring;
@@ -84,19 +85,25 @@ impl Translation {
         integrations: &[(RoutingKey, Arc<Translator>)],
         keyring: &Keyring,
         own_domain: Option<&str>,
+        now: Timestamp,
     ) -> Self {
         let without_tokens = |text: &str| keyring.without_tokens(text).into_owned();
         email.subject = without_tokens(&email.subject);
         let text = without_tokens(&email.text);
         let attached_text = without_tokens(&email.attached_text);
-        let redacted = Email { text, attached_text, ..email.clone() };
+        let html_text = without_tokens(&email.html_text);
+        let redacted = Email { text, html_text, attached_text, ..email.clone() };
+        let sent_as = redacted.alert_identity(now);
         let in_loop = redacted.in_loop(own_domain);
         let mut events = Vec::new();
         let mut targets = Vec::new();
         let mut ignored = Vec::new();
         for (key, translator) in integrations {
             match in_loop.map_or_else(|| translator.email(&redacted), Err) {
-                Ok((event, joins_open)) => {
+                Ok((mut event, joins_open)) => {
+                    if sent_as.is_none() && event.key.is_empty() {
+                        event.key = redacted.fallback_dedup_key().unwrap_or_default();
+                    }
                     events.push(event);
                     targets.push((
                         *key,
@@ -111,8 +118,8 @@ impl Translation {
             }
         }
         let bodies = encode_all(&events).into_iter().zip(targets);
-        let events = bodies
-            .map(|(body, (key, event_options))| event(key, redacted.alert_identity(), body, event_options));
+        let events =
+            bodies.map(|(body, (key, event_options))| event(key, sent_as.clone(), body, event_options));
         Self { email, events: events.chain(ignored).collect() }
     }
 }
@@ -170,7 +177,7 @@ impl Inbound {
             .split_once('+')
             .and_then(|(name, rest)| Some(format!("{name}@{}", rest.rsplit_once('@')?.1)));
         let exact = [Some(address.clone()), untagged].into_iter().flatten();
-        let candidates: Vec<_> = exact.flat_map(|form| [form.clone(), with_unicode_domain(&form)]).collect();
+        let candidates: Vec<_> = exact.flat_map(|form| address_spellings(&form)).collect();
         let find = |state: &State| {
             let key = candidates.iter().find_map(|candidate| state.email_addresses.get(candidate))?;
             Some(Recipient::Integration(state.integration_with_key(*key)?.1.clone()))
@@ -253,7 +260,8 @@ impl Inbound {
         }
         let keyring = Arc::clone(&self.deps.keyring);
         let own_domain = self.deps.email_domain.clone();
-        let translate = move || Translation::new(email, &integrations, &keyring, own_domain.as_deref());
+        let now = self.deps.clock.now();
+        let translate = move || Translation::new(email, &integrations, &keyring, own_domain.as_deref(), now);
         let Translation { email, events } = self
             .on_other_thread(translate)
             .await?
@@ -284,10 +292,4 @@ impl Inbound {
         self.intake().handled(ORIGIN, &email.subject, "reply to a page");
         Ok(())
     }
-}
-
-/// Decodes a domain from Punycode, which is how mail servers send an international domain.
-fn with_unicode_domain(address: &str) -> String {
-    let Some((name, domain)) = address.rsplit_once('@') else { return address.to_owned() };
-    fold_name(&format!("{name}@{}", url::quirks::domain_to_unicode(domain)))
 }

@@ -240,6 +240,17 @@ impl Integration {
     }
 }
 
+/// Returns a lowercase email address as given, and with its domain in Unicode and in Punycode, which is how mail
+/// servers send an international domain.
+pub fn address_spellings(address: &str) -> Vec<String> {
+    let mut spellings = vec![address.to_owned()];
+    if let Some((name, domain)) = address.rsplit_once('@') {
+        let domains = [url::quirks::domain_to_unicode(domain), url::quirks::domain_to_ascii(domain)];
+        spellings.extend(domains.map(|domain| fold_name(&format!("{name}@{domain}"))));
+    }
+    spellings
+}
+
 /// The secret that an alert source signs its requests with.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct SigningSecret {

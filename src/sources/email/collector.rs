@@ -65,6 +65,7 @@ impl Collector {
             let kind = line["content-type:".len()..].trim_ascii_start();
             self.parts += 1;
             self.is_binary = self.part_start > 0
+                && !has_prefix(kind, "application/xhtml")
                 && ["application/", "image/", "audio/", "video/"]
                     .iter()
                     .any(|prefix| has_prefix(kind, prefix));

@@ -38,6 +38,13 @@ static REWRITES: LazyLock<[(Regex, &str); 13]> = LazyLock::new(|| {
 static PREFORMATTED: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"(?is)<pre(?:\s[^<>]*)?>(.*?)(?:</pre>|$)").expect("a valid pattern"));
 
+/// Whether text that was sent as plain text contains HTML markup.
+pub(super) fn has_markup(text: &str) -> bool {
+    static COMMON_TAG: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"(?i)<(html|body|table|div|p|br|b)[\s/>]").expect("a valid pattern"));
+    COMMON_TAG.is_match(text)
+}
+
 pub(super) fn to_text(html: &str) -> String {
     let html = PREFORMATTED
         .replace_all(html, |pre: &Captures<'_>| format!("<pre>{}</pre>", keep_line_breaks(&pre[1])));

@@ -10,6 +10,12 @@ mod rules;
 #[cfg(test)]
 mod tests;
 
+use std::time::Duration;
+
+use data_encoding::HEXLOWER;
+use pd_base::time::Timestamp;
+use sha2::{Digest as _, Sha256};
+
 pub use author::Author;
 pub use collector::Collector;
 pub(super) use rules::Rules;
@@ -27,6 +33,8 @@ pub struct Email {
     pub to: Vec<String>,
     pub subject: String,
     pub text: String,
+    /// The text of the HTML version, if `text` was not made from it.
+    pub html_text: String,
     /// The subjects and bodies of attached emails. This text is included in alerts, but is ignored in replies.
     pub attached_text: String,
     /// The file name and media type of each attachment.
@@ -38,6 +46,8 @@ pub struct Email {
 
 /// An email that has passed through more servers than this is considered to be in a loop.
 const HOPS_MAX: usize = 50;
+/// A `Date` that is further than this from the current time may come from a stopped clock.
+const DATE_SKEW_MAX: Duration = Duration::from_hours(24);
 
 impl Email {
     /// Detects mail loops, and returns a description of the loop if there is one. No integration may accept an
@@ -67,9 +77,18 @@ impl Email {
             .then(|| [id, date, &from.join(","), subject, text, attached_text].join("\n"))
     }
 
-    /// Like [`Self::identity`], but a date alone is not enough. A device with a stopped clock repeats the
-    /// same email when a problem returns, and that must page again.
-    pub fn alert_identity(&self) -> Option<String> {
-        self.identity().filter(|_| self.id.is_some())
+    /// Like [`Self::identity`], but only for an email with an ID and a current date. A device with a fixed ID and a
+    /// stopped clock repeats the same email when a problem returns, and that must page again.
+    pub fn alert_identity(&self, now: Timestamp) -> Option<String> {
+        let sent_at = Timestamp::parse_rfc2822(self.date.as_deref()?)?;
+        let is_current = now.since(sent_at).max(sent_at.since(now)) <= DATE_SKEW_MAX;
+        self.identity().filter(|_| is_current && self.id.is_some())
+    }
+
+    /// Returns a dedup key for an email that has an ID but no [`Self::alert_identity`]. A redelivery then joins the
+    /// open alert, and pages again only once that is resolved.
+    pub fn fallback_dedup_key(&self) -> Option<String> {
+        let identity = self.identity().filter(|_| self.id.is_some())?;
+        Some(HEXLOWER.encode(&Sha256::digest(identity)[..16]))
     }
 }

@@ -21,6 +21,7 @@ const ATTACHED_DEPTH_MAX: usize = 3;
 #[derive(Default)]
 struct Content {
     text: String,
+    html_text: String,
     /// The file name and media type of each attachment.
     attachments: Vec<String>,
     attached_emails: Vec<Vec<u8>>,
@@ -45,7 +46,7 @@ impl Email {
         // Some devices use their local character encoding even in headers.
         let head = encoding::decode(&repaired[..head_bytes], None).text;
         let Some(head) = MessageParser::new().parse_headers(head.as_bytes()) else { return all_text() };
-        let Content { text, attachments, attached_emails } = content(&repaired);
+        let Content { text, html_text, attachments, attached_emails } = content(&repaired);
         let delivered = ["X-Original-To", "Envelope-To", "Delivered-To"].map(|name| header(&head, name));
         let references = [head.references(), head.in_reply_to()].into_iter().flatten();
         let mut email = Self {
@@ -61,6 +62,7 @@ impl Email {
                 .collect(),
             subject: subject(&head),
             text,
+            html_text,
             attached_text: String::new(),
             attachments,
             author: Author::Person,
@@ -76,6 +78,7 @@ impl Email {
     fn attach(&mut self, attached: Self) {
         let texts = [&self.attached_text, &attached.subject, &attached.text, &attached.attached_text];
         self.attached_text = paragraphs(texts);
+        self.html_text = paragraphs([&self.html_text, &attached.html_text]);
         self.references.extend(attached.id);
         if self.subject.is_empty() {
             self.subject = attached.subject;
@@ -99,9 +102,13 @@ pub(super) fn header(head: &Message<'_>, name: &str) -> String {
 fn subject(head: &Message<'_>) -> String {
     static ENCODED_WORD: LazyLock<Regex> =
         LazyLock::new(|| Regex::new(r"(?-u)\s*(=\?[^?\s]+\?[BbQq]\?[^?]*\?=)\s*").expect("a valid pattern"));
+    static CP932: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"(?i-u)=\?cp932\?").expect("a valid pattern"));
     let raw = head.headers().get(HeaderName::Subject).map(|field| field.raw_value()).unwrap_or_default();
     let spaced = ENCODED_WORD.replace_all(raw, b" $1 ");
-    let decoded = HeaderForm::Text.parse(&spaced);
+    // The email parsing library knows this encoding only by its other names.
+    let relabeled = CP932.replace_all(&spaced, b"=?windows-31j?");
+    let decoded = HeaderForm::Text.parse(&relabeled);
     ellipsis(&one_line(decoded.value().as_text().unwrap_or_default()), SUMMARY_CHARS_MAX).to_string()
 }
 
@@ -117,13 +124,20 @@ fn content(raw: &[u8]) -> Content {
         return Content::default();
     };
     let message = parsed.root();
+    let html_version =
+        joined_text(message.parts().filter(is_xhtml_body)).or_else(|| joined_text(message.html_body()));
     // If neither body has any text, the text may be in a part that is marked as an attachment.
     let text = joined_text(message.text_body())
-        .or_else(|| joined_text(message.html_body()))
-        .or_else(|| joined_text(message.parts()));
+        .or_else(|| html_version.clone())
+        .or_else(|| joined_text(message.parts()))
+        .unwrap_or_default();
+    let html_text = html_version
+        .filter(|html_text| *html_text != text)
+        .or_else(|| html::has_markup(&text).then(|| as_seen(&html::to_text(&text))));
     let attached = message.parts().filter(is_file);
     Content {
-        text: text.unwrap_or_default(),
+        text,
+        html_text: html_text.unwrap_or_default(),
         attachments: attached.take(LISTED_MAX).map(attachment).collect(),
         attached_emails: message.parts().filter(is_email).take(LISTED_MAX).map(attached_email).collect(),
     }
@@ -131,8 +145,13 @@ fn content(raw: &[u8]) -> Content {
 
 /// Returns the text of the text parts, or `None` if there is none.
 fn joined_text<'m>(parts: impl Iterator<Item = MessagePart<'m>>) -> Option<String> {
-    let texts: Vec<_> = parts.filter(MessagePart::is_text).take(LISTED_MAX).map(text).collect();
+    let texts: Vec<_> =
+        parts.filter(|part| part.is_text() || is_xhtml_body(part)).take(LISTED_MAX).map(text).collect();
     Some(texts.join("\n").trim().to_owned()).filter(|joined| !joined.is_empty())
+}
+
+fn is_xhtml_body(part: &MessagePart<'_>) -> bool {
+    part.is_content_type("application", "xhtml+xml") && part.attachment_name().is_none()
 }
 
 /// Whether a part is listed as an attachment. That includes inline images, which an alert cannot show.
@@ -140,7 +159,7 @@ fn is_file(part: &MessagePart<'_>) -> bool {
     if part.is_text() {
         part.is_attachment() && part.attachment_name().is_some()
     } else {
-        !part.is_multipart()
+        !part.is_multipart() && !is_xhtml_body(part)
     }
 }
 
@@ -185,7 +204,7 @@ fn text(part: MessagePart<'_>) -> String {
         Some(declared) => declared.decode(bytes),
         None => encoding::decode(bytes, charset.as_deref()).text,
     };
-    let text = if part.is_content_type("text", "html") {
+    let text = if part.is_content_type("text", "html") || is_xhtml_body(&part) {
         html::to_text(&text)
     } else {
         text.replace("\r\n", "\n").replace('\r', "\n")

@@ -92,7 +92,17 @@ impl Rules {
             }
             Author::Person | Author::Program | Author::AutomaticReply | Author::Bounce => {}
         }
-        let email = &Email { text: paragraphs([&email.text, &email.attached_text]), ..email.clone() };
+        let plain = Email { text: paragraphs([&email.text, &email.attached_text]), ..email.clone() };
+        let mut event = self.event_from(&plain);
+        // The plain text may be a stub, and rules are written from what a mail client shows. Keeping the plain text
+        // lets a rule that excludes the email still match.
+        if event.is_err() && !email.html_text.is_empty() {
+            event = self.event_from(&Email { text: paragraphs([&plain.text, &email.html_text]), ..plain });
+        }
+        Ok((event?, self.opening == Some(Opening::OnlyIfNoOpenIncidents)))
+    }
+
+    fn event_from(&self, email: &Email) -> Result<NewEvent, &'static str> {
         if self.filter.as_ref().is_some_and(|filter| !filter.holds(email)) {
             return Err("the email does not match the filters");
         }
@@ -122,7 +132,7 @@ impl Rules {
                 None => {}
             },
         }
-        Ok((event, self.opening == Some(Opening::OnlyIfNoOpenIncidents)))
+        Ok(event)
     }
 }
 

@@ -38,6 +38,7 @@ fn charsets_and_transfer_encodings_are_decoded() {
         );
     }
     assert_eq!(read("Content-Type: text/plain; charset=ISO-2022-JP\n\n\x1b$B>c32\x1b(B").text, "障害");
+    assert_eq!(read("Subject: =?CP932?B?j+GKUQ==?=\n\ntext").subject, "障害");
     assert_eq!(read("UPS: on battery").text, "UPS: on battery");
     assert_eq!(read("Subject: only this").subject, "only this");
     assert_eq!(
@@ -216,13 +217,46 @@ fn different_emails_sharing_a_message_id_are_not_duplicates() {
 }
 
 #[test]
-fn alert_without_a_message_id_is_never_a_duplicate() {
-    for (head, is_recognized) in [
-        ("Message-ID: <1@ups>\nDate: 5 Jan 2026 03:00", true),
-        ("Message-ID: <1@ups>", true),
-        ("Date: Thu, 1 Jan 1970 00:00:00 +0000", false),
+fn alert_is_dropped_as_a_duplicate_only_with_a_message_id_and_a_current_date() {
+    let now = Timestamp::parse("2026-01-05T03:10:00Z").unwrap();
+    for (head, is_dropped, joins_open_alert) in [
+        ("Message-ID: <1@ups>\nDate: Mon, 5 Jan 2026 03:00:00 +0000 (UTC)", true, true),
+        ("Message-ID: <1@ups>\nDate: 5 Jan 2026 12:00 GMT", true, true),
+        ("Message-ID: <1@ups>\nDate: Sat, 1 Jan 2000 00:00:00 +0000", false, true),
+        ("Message-ID: <1@ups>", false, true),
+        ("Date: Mon, 5 Jan 2026 03:00:00 +0000", false, false),
     ] {
-        assert_eq!(read(format!("{head}\n\non battery")).alert_identity().is_some(), is_recognized, "{head}");
+        let email = read(format!("{head}\n\non battery"));
+        assert_eq!(email.alert_identity(now).is_some(), is_dropped, "{head}");
+        assert_eq!(email.fallback_dedup_key().is_some(), joins_open_alert, "{head}");
+    }
+}
+
+#[test]
+fn email_is_discarded_only_if_its_html_version_does_not_match_either() {
+    let alternatives = |plain: &str, html_type: &str, html: &str| {
+        let parts = format!(
+            "--b\nContent-Type: text/plain\n\n{plain}\n--b\nContent-Type: {html_type}\n\n{html}\n--b--"
+        );
+        format!("Content-Type: multipart/alternative; boundary=b\n\n{parts}\n")
+    };
+    let html = "<p>db1 is <b>CRITICAL</b></p>";
+    let long_xhtml = format!("{}{html}", "<span></span>\n".repeat(1_000));
+    let wanted = "{body_regex = 'is CRITICAL'}";
+    let unwanted = "{body_mode = 'no-match', body_regex = 'drill: yes'}";
+    for (filter, raw, body) in [
+        (wanted, alternatives("See HTML", "text/html", html), Some("See HTML\n\ndb1 is CRITICAL")),
+        (wanted, alternatives("See", "application/xhtml+xml", &long_xhtml), Some("See\n\ndb1 is CRITICAL")),
+        (wanted, format!("Content-Type: application/xhtml+xml\n\n{html}"), Some("db1 is CRITICAL")),
+        (wanted, format!("\n{html}"), Some(&*format!("{html}\n\ndb1 is CRITICAL"))),
+        (wanted, alternatives("It is CRITICAL", "text/html", html), Some("It is CRITICAL")),
+        (wanted, alternatives("See HTML", "text/html", "<p>db1 is fine"), None),
+        (unwanted, alternatives("drill: yes", "text/html", "<td>drill</td><td>yes</td>"), None),
+        (unwanted, alternatives("real", "text/html", "<p>drill: yes</p>"), Some("real")),
+    ] {
+        let rules = translator(&format!("email_filters = [{filter}]")).unwrap();
+        let event = rules.email(&read(format!("Subject: db1\n{raw}"))).ok();
+        assert_eq!(event.as_ref().map(|(event, _)| event.details["body"].as_str().unwrap()), body, "{raw}");
     }
 }
 

@@ -3,6 +3,7 @@
 use std::io::BufReader;
 use std::sync::Arc;
 
+use pd_base::clock::{Clock as _, SystemClock};
 use pd_kit::mocks::smtp::Server;
 use pd_kit::rig::Rig;
 use pd_kit::rig::disk_faults::DiskFaults;
@@ -33,6 +34,8 @@ fn emails_are_processed_exactly_once_across_restart() {
     );
     let joins = rig.secret_file("joins.toml", "email_incident_creation = 'only_if_no_open_incidents'");
     rig.add_integration(&["email", "--address", "any@pd.example.org", "--settings", &joins]);
+    let date = jiff::Timestamp::from_millisecond(SystemClock::new().now().as_millis()).unwrap();
+    let email = |id, subject| format!("Date: {}\r\n{}", date.strftime("%d %b %Y %T %z"), email(id, subject));
     let (mut client, _) = Client::connect(&rig);
     for (id, subject) in [("1", "PROBLEM: disk"), ("2", "PROBLEM: disk"), ("3", "OK: disk")] {
         expect("250", client.send("DB+tag@pd.example.org", email(id, subject)));
@@ -64,9 +67,8 @@ fn problem_that_returns_pages_again_if_the_device_has_a_stopped_clock() {
     rig.add_integration(&["email", "--address", DB, "--settings", &path("docs/senders/mail-rules.toml")]);
     let (mut client, _) = Client::connect(&rig);
     for status in ["PROBLEM", "OK", "PROBLEM"] {
-        let message =
-            format!("Date: Thu, 1 Jan 1970 00:00:00 +0000\r\nSubject: {status}: disk\r\n\r\nsee the log");
-        expect("250", client.send(DB, message));
+        let message = email("fixed", &format!("{status}: disk"));
+        expect("250", client.send(DB, format!("Date: Thu, 1 Jan 1970 00:00:00 +0000\r\n{message}")));
     }
     expect_incidents(&rig, &["resolved PROBLEM: disk", "triggered PROBLEM: disk"]);
 }
@@ -78,6 +80,9 @@ fn international_domain_receives_email_in_its_ascii_form() {
     let (mut client, _) = Client::connect(&rig);
     expect("250", client.send("alarm+ups@xn--bcher-kva.example", email("1", "on battery")));
     expect_incidents(&rig, &["triggered on battery"]);
+    let same =
+        rig.pd(&["integration", "add", "default", "email", "--address", "alarm@xn--bcher-kva.example"]);
+    assert!(String::from_utf8_lossy(&same.stderr).contains("already used by another integration"));
 }
 
 #[test]

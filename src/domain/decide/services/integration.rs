@@ -12,7 +12,7 @@ use crate::decide::draft::Draft;
 use crate::event::routing_key::RoutingKey;
 use crate::fact::Fact;
 use crate::id::{IntegrationId, ObjectId, ServiceId};
-use crate::service::{FormerKey, Integration, IntegrationSetup, Service};
+use crate::service::{FormerKey, Integration, IntegrationSetup, Service, address_spellings};
 
 const INTEGRATIONS_MAX: usize = 100;
 /// Maximum total size of a service's integration settings, in bytes of JSON. The limit is needed because one fact
@@ -157,7 +157,9 @@ fn validate(draft: &Draft, service: &Service, new: &Integration) -> Result<(), R
         errors.unless(is_valid, || format!("{what} apply only to {kinds} integrations, not {}", kind.name()));
     }
     if let Some(address) = new.email_address() {
-        let owner = draft.state.email_addresses.get(&address);
+        // The exact spelling comes first, so that two integrations that already share an address can be edited.
+        let owner =
+            address_spellings(&address).iter().find_map(|spelling| draft.state.email_addresses.get(spelling));
         errors.unless(owner.is_none_or(|key| *key == new.routing_key), || {
             format!("integration_email: `{address}` is already used by another integration")
         });
