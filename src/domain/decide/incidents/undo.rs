@@ -10,6 +10,7 @@ use crate::decide::draft::Draft;
 use crate::decide::incidents::{responders, urgency};
 use crate::decide::on_call::override_actions;
 use crate::decide::paging::{escalation, hold, page};
+use crate::decide::services::heartbeat_pings;
 use crate::decide::{check, events};
 use crate::fact::Fact;
 use crate::id::{IncidentNumber, UserId};
@@ -196,6 +197,11 @@ fn restore(draft: &mut Draft, action: &LastAction, before: &UndoState) -> Result
         // The alert source has resolved all of the incident's alerts in the meantime.
         let by = Agent::Service(incident.service);
         events::resolve(draft, number, by, ResolveReason::AlertsResolved);
+    } else if !incident.is_open()
+        && incident.alerts.is_empty()
+        && heartbeat_pings::has_recovered(&draft.state, &incident)
+    {
+        events::resolve(draft, number, Agent::Service(incident.service), ResolveReason::HeartbeatReturned);
     }
     if before.hold.is_some() {
         hold::recheck(draft, number);

@@ -78,8 +78,11 @@ pub(crate) fn update(
         let since = if old.paused { draft.now } else { last.at };
         let due_at = new.due_after(since).max(draft.now);
         draft.emit(Fact::HeartbeatPostponed { id, due_at });
-    } else if new.beat.health == Health::Missed && new.beat.due_at.is_some() {
-        // Its incident was resolved, perhaps because the old settings caused a false alarm.
+    } else if new.beat.health == Health::Missed
+        && new.beat.due_at.is_some()
+        && new.due_after(draft.now) != old.due_after(draft.now)
+    {
+        // Its incident was resolved, perhaps because the old timing caused a false alarm.
         draft.emit(Fact::HeartbeatPostponed { id, due_at: new.due_after(draft.now) });
     }
     Ok(CommandOutput::Changed)

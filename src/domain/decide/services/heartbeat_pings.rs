@@ -20,7 +20,7 @@ use crate::event::{DedupKey, ellipsis};
 use crate::fact::Fact;
 use crate::id::{HeartbeatId, IncidentNumber};
 use crate::incident::opening::Cause;
-use crate::incident::{EscalateReason, ResolveReason, Status};
+use crate::incident::{EscalateReason, Incident, ResolveReason, Status};
 use crate::service::heartbeat::{CHECK_DELAY_MAX, Health, Heartbeat, LastPing, Ping, PingKind, check_time};
 use crate::span::Span;
 use crate::state::State;
@@ -70,10 +70,16 @@ pub(crate) fn ping(draft: &mut Draft, ping: &Ping) {
 }
 
 /// Returns the deadline after a ping. A start ping changes the deadline only if the heartbeat has a maximum
-/// runtime.
+/// runtime, and no run is already being timed. Otherwise, a job in a crash loop would postpone it forever.
 fn due_at(heartbeat: &Heartbeat, ping: &Ping) -> Timestamp {
+    let start_keeps_deadline = |due_at| match heartbeat.max_runtime {
+        Some(runtime) => {
+            heartbeat.beat.started_at.is_some_and(|started_at| due_at <= started_at.plus(runtime))
+        }
+        None => true,
+    };
     match heartbeat.beat.due_at {
-        Some(due_at) if ping.kind == PingKind::Start && heartbeat.max_runtime.is_none() => due_at,
+        Some(due_at) if ping.kind == PingKind::Start && start_keeps_deadline(due_at) => due_at,
         _ => heartbeat.due_after_ping(ping.kind, ping.at),
     }
 }
@@ -236,6 +242,12 @@ fn resolve_incident(draft: &mut Draft, heartbeat: &Heartbeat) {
         draft.flush_repeats(number);
         events::resolve(draft, number, Agent::Service(heartbeat.service), ResolveReason::HeartbeatReturned);
     }
+}
+
+/// Whether a heartbeat opened this incident and has since pinged, or been paused or deleted.
+pub(crate) fn has_recovered(state: &State, incident: &Incident) -> bool {
+    let id = incident.incident_key.as_ref().and_then(DedupKey::heartbeat);
+    id.is_some_and(|id| state.heartbeats.get(&id).is_none_or(|heartbeat| !is_failing(heartbeat)))
 }
 
 pub(super) fn is_failing(heartbeat: &Heartbeat) -> bool {

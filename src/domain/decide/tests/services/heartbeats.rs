@@ -87,6 +87,24 @@ fn longer_period_applies_to_a_missed_heartbeat_whose_incident_was_resolved() {
 }
 
 #[test]
+fn job_that_keeps_starting_without_finishing_exceeds_its_maximum_runtime() {
+    check(
+        "heartbeat job 1h 5m 5m; 0m ping job start; 2m ping job start; 4m ping job start; 6m",
+        "5m: heartbeat missed, #1 opened, #1 level 1 ann, page ann",
+    );
+    check("heartbeat job 1h 5m 5m; 0m ping job start; 3m ping job; 4m ping job start; 8m", "");
+}
+
+#[test]
+fn undo_reopens_a_heartbeat_incident_only_if_the_job_is_still_missing() {
+    let merged = "heartbeat job 10m 5m; 0m ping job; 16m trigger a; 17m ann merge 2 1";
+    for (steps, is_open) in [("19m ann undo", true), ("18m ping job; 19m ann undo", false)] {
+        let (world, _) = run(&format!("{merged}; {steps}"));
+        assert_eq!(!world.state.open_keys.is_empty(), is_open, "{steps}");
+    }
+}
+
+#[test]
 fn server_stall_extends_heartbeat_deadlines_that_fall_within_it() {
     // `pd` was stalled from minute 1 to minute 60, so the missing pings do not show that the jobs failed.
     check(
