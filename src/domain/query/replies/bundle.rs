@@ -16,7 +16,8 @@ pub(super) fn check_target(
     let is_open =
         |number: &IncidentNumber| state.incidents.get(number).is_some_and(|incident| incident.is_open());
     let open: Vec<_> = bundle.iter().copied().filter(is_open).collect();
-    if !matches!(said, ReplyContent::Text(_)) || open.len() < 2 {
+    let ReplyContent::Text(text) = said else { return Ok(()) };
+    if open.len() < 2 {
         return Ok(());
     }
     let is_bare_resolve = words.choice == Choice::Resolve && words.target == Target::Unnamed;
@@ -24,7 +25,11 @@ pub(super) fn check_target(
         |number: &IncidentNumber| matches!(&words.target, Target::Incidents(named) if named.contains(number));
     let note = words.note.as_deref().unwrap_or_default();
     let note_names_another = numbers_in(note).any(|number| open.contains(&number) && !is_named(&number));
-    if is_bare_resolve || note_names_another {
+    // `snooze 12` means twelve minutes, but its author may mean incident 12.
+    let is_snooze_of_number = matches!(words.choice, Choice::Snooze(_))
+        && words.target == Target::Unnamed
+        && numbers_in(text).any(|number| open.contains(&number));
+    if is_bare_resolve || note_names_another || is_snooze_of_number {
         return Err(ReplyRejection::Ambiguous(open.into_iter().collect()));
     }
     Ok(())

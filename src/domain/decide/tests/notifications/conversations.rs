@@ -184,6 +184,7 @@ fn emailed_reply_must_say_which_incidents_of_a_bundle_it_means() {
         ("page a,b; token 1,2; mail ok, I take #2.", "which? [#1, #2] = tt"),
         ("page a,b; token 1,2; mail ack all, except 2", "which? [#1, #2] = tt"),
         ("page a,b; token 1,2; mail resolve 1\nresolve 2", "which? [#1, #2] = tt"),
+        ("page a,b; token 1,2; mail snooze 2", "which? [#1, #2] = tt"),
         ("page a,b; token 1,2; mail ack 1/2", "which? [#1, #2] = tt"),
         ("page a,b; token 1,2; mail ack, on db-1 until 2:00", "[Acknowledged, Noted] [#1, #2] = aa"),
         ("page a,b; token 1,2; mail ack 2, #2 is mine", "[Acknowledged, Noted] [#2] = ta"),
