@@ -91,9 +91,8 @@ impl Translation {
         email.subject = without_tokens(&email.subject);
         let text = without_tokens(&email.text);
         let attached_text = without_tokens(&email.attached_text);
-        let html_text = without_tokens(&email.html_text);
-        let redacted = Email { text, html_text, attached_text, ..email.clone() };
-        let sent_as = redacted.alert_identity(now);
+        let displayed_text = without_tokens(&email.displayed_text);
+        let redacted = Email { text, displayed_text, attached_text, ..email.clone() };
         let in_loop = redacted.in_loop(own_domain);
         let mut events = Vec::new();
         let mut targets = Vec::new();
@@ -101,12 +100,14 @@ impl Translation {
         for (key, translator) in integrations {
             match in_loop.map_or_else(|| translator.email(&redacted), Err) {
                 Ok((mut event, joins_open)) => {
+                    let sent_as = redacted.alert_identity(event.action, now);
                     if sent_as.is_none() && event.key.is_empty() {
                         event.key = redacted.fallback_dedup_key().unwrap_or_default();
                     }
                     events.push(event);
                     targets.push((
                         *key,
+                        sent_as,
                         joins_open.then(|| EventOptions { joins_open, ..EventOptions::default() }),
                     ));
                 }
@@ -119,7 +120,7 @@ impl Translation {
         }
         let bodies = encode_all(&events).into_iter().zip(targets);
         let events =
-            bodies.map(|(body, (key, event_options))| event(key, sent_as.clone(), body, event_options));
+            bodies.map(|(body, (key, sent_as, event_options))| event(key, sent_as, body, event_options));
         Self { email, events: events.chain(ignored).collect() }
     }
 }

@@ -9,11 +9,13 @@ mod parse;
 mod rules;
 #[cfg(test)]
 mod tests;
+mod texts;
 
 use std::time::Duration;
 
 use data_encoding::HEXLOWER;
 use pd_base::time::Timestamp;
+use pd_domain::event::EventAction;
 use sha2::{Digest as _, Sha256};
 
 pub use author::Author;
@@ -33,8 +35,9 @@ pub struct Email {
     pub to: Vec<String>,
     pub subject: String,
     pub text: String,
-    /// The text of the HTML version, if `text` was not made from it.
-    pub html_text: String,
+    /// The body as a mail client shows it, if that differs from `text`: the HTML version, or flowed text with its
+    /// lines joined.
+    pub displayed_text: String,
     /// The subjects and bodies of attached emails. This text is included in alerts, but is ignored in replies.
     pub attached_text: String,
     /// The file name and media type of each attachment.
@@ -78,11 +81,12 @@ impl Email {
     }
 
     /// Like [`Self::identity`], but only for an email with an ID and a current date. A device with a fixed ID and a
-    /// stopped clock repeats the same email when a problem returns, and that must page again.
-    pub fn alert_identity(&self, now: Timestamp) -> Option<String> {
-        let sent_at = Timestamp::parse_rfc2822(self.date.as_deref()?)?;
-        let is_current = now.since(sent_at).max(sent_at.since(now)) <= DATE_SKEW_MAX;
-        self.identity().filter(|_| is_current && self.id.is_some())
+    /// stopped clock repeats the same email when a problem returns, and that must page again. A resolve needs no date,
+    /// because its redelivery could close a newer alert.
+    pub fn alert_identity(&self, action: EventAction, now: Timestamp) -> Option<String> {
+        let sent_at = self.date.as_deref().and_then(Timestamp::parse_rfc2822);
+        let is_current = sent_at.is_some_and(|at| now.since(at).max(at.since(now)) <= DATE_SKEW_MAX);
+        self.identity().filter(|_| self.id.is_some() && (is_current || action == EventAction::Resolve))
     }
 
     /// Returns a dedup key for an email that has an ID but no [`Self::alert_identity`]. A redelivery then joins the

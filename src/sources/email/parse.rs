@@ -21,7 +21,7 @@ const ATTACHED_DEPTH_MAX: usize = 3;
 #[derive(Default)]
 struct Content {
     text: String,
-    html_text: String,
+    displayed_text: String,
     /// The file name and media type of each attachment.
     attachments: Vec<String>,
     attached_emails: Vec<Vec<u8>>,
@@ -46,7 +46,7 @@ impl Email {
         // Some devices use their local character encoding even in headers.
         let head = encoding::decode(&repaired[..head_bytes], None).text;
         let Some(head) = MessageParser::new().parse_headers(head.as_bytes()) else { return all_text() };
-        let Content { text, html_text, attachments, attached_emails } = content(&repaired);
+        let Content { text, displayed_text, attachments, attached_emails } = content(&repaired);
         let delivered = ["X-Original-To", "Envelope-To", "Delivered-To"].map(|name| header(&head, name));
         let references = [head.references(), head.in_reply_to()].into_iter().flatten();
         let mut email = Self {
@@ -62,7 +62,7 @@ impl Email {
                 .collect(),
             subject: subject(&head),
             text,
-            html_text,
+            displayed_text,
             attached_text: String::new(),
             attachments,
             author: Author::Person,
@@ -78,7 +78,7 @@ impl Email {
     fn attach(&mut self, attached: Self) {
         let texts = [&self.attached_text, &attached.subject, &attached.text, &attached.attached_text];
         self.attached_text = paragraphs(texts);
-        self.html_text = paragraphs([&self.html_text, &attached.html_text]);
+        self.displayed_text = paragraphs([&self.displayed_text, &attached.displayed_text]);
         self.references.extend(attached.id);
         if self.subject.is_empty() {
             self.subject = attached.subject;
@@ -131,13 +131,14 @@ fn content(raw: &[u8]) -> Content {
         .or_else(|| html_version.clone())
         .or_else(|| joined_text(message.parts()))
         .unwrap_or_default();
-    let html_text = html_version
-        .filter(|html_text| *html_text != text)
-        .or_else(|| html::has_markup(&text).then(|| as_seen(&html::to_text(&text))));
+    let displayed_text = html_version
+        .filter(|displayed_text| *displayed_text != text)
+        .or_else(|| html::has_markup(&text).then(|| as_seen(&html::to_text(&text))))
+        .or_else(|| message.text_body().find_map(|part| unflowed(part, &text)));
     let attached = message.parts().filter(is_file);
     Content {
         text,
-        html_text: html_text.unwrap_or_default(),
+        displayed_text: displayed_text.unwrap_or_default(),
         attachments: attached.take(LISTED_MAX).map(attachment).collect(),
         attached_emails: message.parts().filter(is_email).take(LISTED_MAX).map(attached_email).collect(),
     }
@@ -148,6 +149,15 @@ fn joined_text<'m>(parts: impl Iterator<Item = MessagePart<'m>>) -> Option<Strin
     let texts: Vec<_> =
         parts.filter(|part| part.is_text() || is_xhtml_body(part)).take(LISTED_MAX).map(text).collect();
     Some(texts.join("\n").trim().to_owned()).filter(|joined| !joined.is_empty())
+}
+
+/// Joins the lines that the sender has wrapped, if the part is `format=flowed` (RFC 3676).
+fn unflowed(part: MessagePart<'_>, text: &str) -> Option<String> {
+    let content_type = part.content_type()?;
+    let has = |name, value: &str| {
+        content_type.attribute(name).is_some_and(|found| found.eq_ignore_ascii_case(value))
+    };
+    has("format", "flowed").then(|| text.replace(" \n", if has("delsp", "yes") { "" } else { " " }))
 }
 
 fn is_xhtml_body(part: &MessagePart<'_>) -> bool {

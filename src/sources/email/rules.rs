@@ -1,8 +1,6 @@
 //! Turns an email into an event, using PagerDuty's email filters, incident creation modes and parsers. Patterns are
 //! matched without backtracking.
 
-use std::borrow::Cow;
-
 use pd_base::encoding::truncate_middle;
 use pd_base::integration::settings::{
     self, AutomaticMail, ExtractorKind, Fallback, FilterMode, MatchMode, Opening, ParserAction, Part,
@@ -13,6 +11,7 @@ use regex::{Regex, RegexBuilder, escape};
 use serde_json::Map;
 
 use super::parse::paragraphs;
+use super::texts::Texts;
 use super::{Author, Email};
 use crate::NewEvent;
 
@@ -92,32 +91,39 @@ impl Rules {
             }
             Author::Person | Author::Program | Author::AutomaticReply | Author::Bounce => {}
         }
-        let plain = Email { text: paragraphs([&email.text, &email.attached_text]), ..email.clone() };
-        let mut event = self.event_from(&plain);
-        // The plain text may be a stub, and rules are written from what a mail client shows. Keeping the plain text
-        // lets a rule that excludes the email still match.
-        if event.is_err() && !email.html_text.is_empty() {
-            event = self.event_from(&Email { text: paragraphs([&plain.text, &email.html_text]), ..plain });
+        let as_sent = Texts::as_sent(email);
+        let all = Texts::all(email);
+        let mut event = self.event_from(email, &as_sent);
+        // Rules are written from what a mail client shows, and the plain text may be only a stub. An email that pages
+        // as it was sent needs no second try, and its dedup key must not change.
+        let is_doubtful = match &event {
+            Ok(event) if event.action == EventAction::Resolve => {
+                self.parser_for(&as_sent).is_some_and(|parser| !parser.test.holds(&all))
+            }
+            Ok(_) => false,
+            Err(_) => true,
+        };
+        if is_doubtful {
+            event = self.event_from(email, &all);
         }
         Ok((event?, self.opening == Some(Opening::OnlyIfNoOpenIncidents)))
     }
 
-    fn event_from(&self, email: &Email) -> Result<NewEvent, &'static str> {
-        if self.filter.as_ref().is_some_and(|filter| !filter.holds(email)) {
+    fn parser_for(&self, texts: &Texts) -> Option<&Parser> {
+        self.parsers.iter().find(|parser| parser.test.holds(texts))
+    }
+
+    fn event_from(&self, email: &Email, texts: &Texts) -> Result<NewEvent, &'static str> {
+        if self.filter.as_ref().is_some_and(|filter| !filter.holds(texts)) {
             return Err("the email does not match the filters");
         }
-        let title = if email.subject.is_empty() {
-            email.text.lines().next().unwrap_or_default()
-        } else {
-            &email.subject
-        };
+        let body = paragraphs(texts.of(Part::Body));
+        let title =
+            if email.subject.is_empty() { body.lines().next().unwrap_or_default() } else { &email.subject };
         let mut event = NewEvent {
             summary: ellipsis(title, SUMMARY_CHARS_MAX).to_string(),
             source: email.from.first().cloned().unwrap_or_default(),
-            details: Map::from_iter([(
-                "body".to_owned(),
-                truncate_middle(&email.text, BODY_CHARS_MAX).into(),
-            )]),
+            details: Map::from_iter([("body".to_owned(), truncate_middle(&body, BODY_CHARS_MAX).into())]),
             ..NewEvent::new("e-mail", EventAction::Trigger, String::new())
         };
         if !email.attachments.is_empty() {
@@ -126,8 +132,8 @@ impl Rules {
         match self.opening {
             None | Some(Opening::OnNewEmail | Opening::OnlyIfNoOpenIncidents) => {}
             Some(Opening::OnNewEmailSubject) => event.key.clone_from(&event.summary),
-            Some(Opening::UseRules) => match self.parsers.iter().find(|parser| parser.test.holds(email)) {
-                Some(parser) => parser.apply(email, &mut event)?,
+            Some(Opening::UseRules) => match self.parser_for(texts) {
+                Some(parser) => parser.apply(texts, &mut event)?,
                 None if self.discards => return Err("no parser matches the email"),
                 None => {}
             },
@@ -137,10 +143,11 @@ impl Rules {
 }
 
 impl Parser {
-    fn apply(&self, email: &Email, event: &mut NewEvent) -> Result<(), &'static str> {
+    fn apply(&self, texts: &Texts, event: &mut NewEvent) -> Result<(), &'static str> {
         for (name, part, pattern) in &self.values {
-            let text = text_of(email, *part);
-            let Some(found) = pattern.captures(&text) else { continue };
+            let Some(found) = texts.of(*part).iter().find_map(|text| pattern.captures(text)) else {
+                continue;
+            };
             // Join multiple capture groups with hyphens, as PagerDuty does.
             let groups = found.iter().skip(usize::from(found.len() > 1)).flatten();
             let value = groups.map(|group| group.as_str().trim()).collect::<Vec<_>>().join("-");
@@ -162,21 +169,13 @@ impl Parser {
 }
 
 impl Test {
-    fn holds(&self, email: &Email) -> bool {
+    fn holds(&self, texts: &Texts) -> bool {
         match self {
-            Self::All(tests) => tests.iter().all(|test| test.holds(email)),
-            Self::Any(tests) => tests.iter().any(|test| test.holds(email)),
-            Self::None(tests) => !tests.iter().any(|test| test.holds(email)),
-            Self::Matches(part, pattern) => pattern.is_match(&text_of(email, *part)),
+            Self::All(tests) => tests.iter().all(|test| test.holds(texts)),
+            Self::Any(tests) => tests.iter().any(|test| test.holds(texts)),
+            Self::None(tests) => !tests.iter().any(|test| test.holds(texts)),
+            Self::Matches(part, pattern) => texts.of(*part).iter().any(|text| pattern.is_match(text)),
         }
-    }
-}
-
-fn text_of(email: &Email, part: Part) -> Cow<'_, str> {
-    match part {
-        Part::Subject => email.subject.as_str().into(),
-        Part::Body => email.text.as_str().into(),
-        Part::FromAddresses => email.from.join("\n").into(),
     }
 }
 

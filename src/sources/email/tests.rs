@@ -227,19 +227,21 @@ fn alert_is_dropped_as_a_duplicate_only_with_a_message_id_and_a_current_date() {
         ("Date: Mon, 5 Jan 2026 03:00:00 +0000", false, false),
     ] {
         let email = read(format!("{head}\n\non battery"));
-        assert_eq!(email.alert_identity(now).is_some(), is_dropped, "{head}");
+        assert_eq!(email.alert_identity(EventAction::Trigger, now).is_some(), is_dropped, "{head}");
+        assert_eq!(email.alert_identity(EventAction::Resolve, now).is_some(), email.id.is_some(), "{head}");
         assert_eq!(email.fallback_dedup_key().is_some(), joins_open_alert, "{head}");
     }
 }
 
 #[test]
-fn email_is_discarded_only_if_its_html_version_does_not_match_either() {
+fn email_is_discarded_only_if_it_does_not_match_as_displayed_either() {
     let alternatives = |plain: &str, html_type: &str, html: &str| {
         let parts = format!(
             "--b\nContent-Type: text/plain\n\n{plain}\n--b\nContent-Type: {html_type}\n\n{html}\n--b--"
         );
         format!("Content-Type: multipart/alternative; boundary=b\n\n{parts}\n")
     };
+    let flowed = |delsp, text| format!("Content-Type: text/plain; format=flowed; delsp={delsp}\n\n{text}");
     let html = "<p>db1 is <b>CRITICAL</b></p>";
     let long_xhtml = format!("{}{html}", "<span></span>\n".repeat(1_000));
     let wanted = "{body_regex = 'is CRITICAL'}";
@@ -251,12 +253,32 @@ fn email_is_discarded_only_if_its_html_version_does_not_match_either() {
         (wanted, format!("\n{html}"), Some(&*format!("{html}\n\ndb1 is CRITICAL"))),
         (wanted, alternatives("It is CRITICAL", "text/html", html), Some("It is CRITICAL")),
         (wanted, alternatives("See HTML", "text/html", "<p>db1 is fine"), None),
+        (wanted, flowed("no", "is \nCRITICAL"), Some("is \nCRITICAL\n\nis CRITICAL")),
+        (wanted, flowed("yes", "is CRIT \nICAL"), Some("is CRIT \nICAL\n\nis CRITICAL")),
+        ("{from_email_regex = '^ups@büro'}", "From: UPS@xn--bro-hoa.example\n\nlow".to_owned(), Some("low")),
         (unwanted, alternatives("drill: yes", "text/html", "<td>drill</td><td>yes</td>"), None),
         (unwanted, alternatives("real", "text/html", "<p>drill: yes</p>"), Some("real")),
     ] {
         let rules = translator(&format!("email_filters = [{filter}]")).unwrap();
         let event = rules.email(&read(format!("Subject: db1\n{raw}"))).ok();
         assert_eq!(event.as_ref().map(|(event, _)| event.details["body"].as_str().unwrap()), body, "{raw}");
+    }
+}
+
+#[test]
+fn plain_text_stub_does_not_resolve_what_its_html_version_reports() {
+    let parser = |action, predicate: &str| {
+        let key = "{type = 'entire', part = 'subject', value_name = 'incident_key'}";
+        format!("{{action = '{action}', match_predicate = {predicate}, value_extractors = [{key}]}}")
+    };
+    let failed = "{type = 'contains', part = 'body', matcher = 'FAILED'}";
+    let resolve = parser("resolve", &format!("{{type = 'not', children = [{failed}]}}"));
+    let rules = translator(&format!("email_parsers = [{resolve}, {}]", parser("trigger", failed))).unwrap();
+    for (html, action) in [("<p>FAILED", EventAction::Trigger), ("<p>done", EventAction::Resolve)] {
+        let parts = format!("--b\n\nsee HTML\n--b\nContent-Type: text/html\n\n{html}\n--b--\n");
+        let email =
+            read(format!("Subject: backup\nContent-Type: multipart/alternative; boundary=b\n\n{parts}"));
+        assert_eq!(rules.email(&email).unwrap().0.action, action, "{html}");
     }
 }
 

@@ -1,0 +1,44 @@
+//! The parts of an email that filters and parsers see. A part can have several versions, and a pattern matches if it
+//! matches any of them.
+
+use pd_base::integration::settings::Part;
+use pd_domain::object::fold_name;
+use pd_domain::service::address_spellings;
+
+use super::Email;
+use super::parse::paragraphs;
+
+pub(super) struct Texts {
+    subject: Vec<String>,
+    body: Vec<String>,
+    from: Vec<String>,
+}
+
+impl Texts {
+    /// Has one version of each part.
+    pub(super) fn as_sent(email: &Email) -> Self {
+        Self {
+            subject: vec![email.subject.clone()],
+            body: vec![paragraphs([&email.text, &email.attached_text])],
+            from: vec![email.from.join("\n")],
+        }
+    }
+
+    /// Also has the body as a mail client shows it, and the other spellings of the senders' addresses.
+    pub(super) fn all(email: &Email) -> Self {
+        let mut texts = Self::as_sent(email);
+        if !email.displayed_text.is_empty() {
+            texts.body.push(email.displayed_text.clone());
+        }
+        texts.from.extend(email.from.iter().flat_map(|address| address_spellings(&fold_name(address))));
+        texts
+    }
+
+    pub(super) fn of(&self, part: Part) -> &[String] {
+        match part {
+            Part::Subject => &self.subject,
+            Part::Body => &self.body,
+            Part::FromAddresses => &self.from,
+        }
+    }
+}
