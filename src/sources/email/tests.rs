@@ -247,14 +247,14 @@ fn email_is_discarded_only_if_it_does_not_match_as_displayed_either() {
     let wanted = "{body_regex = 'is CRITICAL'}";
     let unwanted = "{body_mode = 'no-match', body_regex = 'drill: yes'}";
     for (filter, raw, body) in [
-        (wanted, alternatives("See HTML", "text/html", html), Some("See HTML\n\ndb1 is CRITICAL")),
-        (wanted, alternatives("See", "application/xhtml+xml", &long_xhtml), Some("See\n\ndb1 is CRITICAL")),
+        (wanted, alternatives("See HTML", "text/html", html), Some("db1 is CRITICAL\n\nSee HTML")),
+        (wanted, alternatives("See", "application/xhtml+xml", &long_xhtml), Some("db1 is CRITICAL\n\nSee")),
         (wanted, format!("Content-Type: application/xhtml+xml\n\n{html}"), Some("db1 is CRITICAL")),
-        (wanted, format!("\n{html}"), Some(&*format!("{html}\n\ndb1 is CRITICAL"))),
+        (wanted, format!("\n{html}"), Some(&*format!("db1 is CRITICAL\n\n{html}"))),
         (wanted, alternatives("It is CRITICAL", "text/html", html), Some("It is CRITICAL")),
         (wanted, alternatives("See HTML", "text/html", "<p>db1 is fine"), None),
-        (wanted, flowed("no", "is \nCRITICAL"), Some("is \nCRITICAL\n\nis CRITICAL")),
-        (wanted, flowed("yes", "is CRIT \nICAL"), Some("is CRIT \nICAL\n\nis CRITICAL")),
+        (wanted, flowed("no", "is \nCRITICAL"), Some("is CRITICAL\n\nis \nCRITICAL")),
+        (wanted, flowed("yes", "is CRIT \nICAL"), Some("is CRITICAL\n\nis CRIT \nICAL")),
         ("{from_email_regex = '^ups@büro'}", "From: UPS@xn--bro-hoa.example\n\nlow".to_owned(), Some("low")),
         (unwanted, alternatives("drill: yes", "text/html", "<td>drill</td><td>yes</td>"), None),
         (unwanted, alternatives("real", "text/html", "<p>drill: yes</p>"), Some("real")),

@@ -28,7 +28,8 @@ impl Texts {
     pub(super) fn all(email: &Email) -> Self {
         let mut texts = Self::as_sent(email);
         if !email.displayed_text.is_empty() {
-            texts.body.push(email.displayed_text.clone());
+            // It comes first, so that a value is not extracted from markup or from half of a wrapped line.
+            texts.body.insert(0, email.displayed_text.clone());
         }
         texts.from.extend(email.from.iter().flat_map(|address| address_spellings(&fold_name(address))));
         texts
