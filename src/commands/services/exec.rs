@@ -111,7 +111,14 @@ async fn run_async(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     let elapsed = at.since(started).as_secs();
     let outcome = if timed_out { "timed out and was stopped" } else { "exited" };
     let detail = format!("{command_line}: {outcome} with status {code} after {elapsed}s");
-    send_ping(session, &args, ping(&args.heartbeat, "exit", Some(code), at, &detail)).await;
+    // A job may handle SIGTERM and exit with 0, although it has not finished its work.
+    let last_ping = if timed_out && code == 0 {
+        session.out.warn("the command was stopped by --limit, so the run is reported as failed");
+        ping(&args.heartbeat, "fail", None, at, &detail)
+    } else {
+        ping(&args.heartbeat, "exit", Some(code), at, &detail)
+    };
+    send_ping(session, &args, last_ping).await;
     Ok(Exit::Child(code))
 }
 

@@ -125,6 +125,9 @@ fn exec_wraps_a_job_and_pings_its_heartbeat() {
     rig.wait_until("it is resolved", LIMIT, || {
         status(&rig)["status"] == "up" && !rig.ok(&["list"]).contains("job")
     });
+    let graceful = "trap 'exit 0' TERM; while :; do sleep 0.1; done";
+    rig.pd(&["exec", "--heartbeat", &key, "--limit", "1s", "--", "sh", "-c", graceful]);
+    rig.wait_until("the stopped run has failed", LIMIT, || status(&rig)["status"] == "failed");
     let timed_out = rig.pd(&["exec", "--heartbeat", &key, "--limit", "1s", "--", "sleep", "600"]);
     assert_eq!(timed_out.status.code(), Some(128 + 15));
     assert_eq!(rig.pd(&["exec", "--heartbeat", &key, "--", "/no/such/command"]).status.code(), Some(127));
