@@ -29,3 +29,10 @@ pd trigger 'the queue is long again' -k returning --routing-key "$checkout"
 jq -n --arg key "$checkout" '{routing_key: $key, event_action: "resolve", dedup_key: "returning"}' |
   curl -fsS -o sent -H "PD-Created-At: $ended_at" -d @- http://127.0.0.1:47434/v2/enqueue
 pd log returning | grep 'a delayed resolve' > made
+
+# A failed job whose incident was merged into another.
+cleanup=$(pd heartbeat create cleanup --service database --period 365d --jq .key)
+curl -fsS -o sent "http://127.0.0.1:47434/heartbeat/$cleanup/fail"
+n=$((n + 1))
+settle "$n"
+ann merge "$(pd list -o json --jq '.[] | select(.title == "heartbeat cleanup failed") | .incident_number')" --into returning
