@@ -82,6 +82,11 @@ impl ProviderFailure {
                 requests.iter().map(|request| String::from_utf8_lossy(&request.body)).collect();
             covered.iter().all(|name| pages.iter().any(|page| page.contains(name.as_str())))
         });
+        // If the clock jumped before the response was recorded, the page would count as unconfirmed, and the
+        // escalation would start again at level 1.
+        case.wait_until("the pages to level 2 are confirmed", |case| {
+            covered.iter().all(|name| case.has_reached(name, &case.backup))
+        });
         case.rig.advance_clock(outage);
         case.wait_until("the incidents without a level 2 are marked as unreached", |case| {
             case.unreached() >= alone.len() as u64 && alone.iter().all(|name| !case.has_paged(name))
@@ -121,6 +126,8 @@ struct Case {
     rig: Rig,
     providers: Providers,
     second_level: http::Server,
+    /// The ID of the level 2 user.
+    backup: String,
     /// Whether to report accepted messages as undelivered.
     reports_failure: bool,
     /// The messages that have already been reported as undelivered.
@@ -149,10 +156,13 @@ impl Case {
         rig.wait_until("the server's own service is disabled", LIMIT, || {
             rig.pd(&["service", "disable", "pd"]).status.success()
         });
+        let second_level = http::Server::start();
+        let backup = user(&rig, "backup", &[("webhook", &second_level.url(), 0)]);
         Self {
             rig,
             providers,
-            second_level: http::Server::start(),
+            second_level,
+            backup,
             reports_failure: failure == Failure::ReportsUndelivered,
             reported: BTreeSet::new(),
             responders: BTreeMap::new(),
@@ -166,7 +176,6 @@ impl Case {
         channels: &[Channel],
         before_alerts: impl FnOnce(),
     ) -> (Vec<String>, Vec<String>) {
-        user(&self.rig, "backup", &[("webhook", &self.second_level.url(), 0)]);
         let level = |name: &str| json!({"delay": "2h", "targets": [{"user": format!("{name}@example.com")}]});
         let mut covered = Vec::new();
         let mut alone = Vec::new();
@@ -238,16 +247,21 @@ impl Case {
         self.providers.recover();
     }
 
-    /// Returns whether the incident's timeline shows a message to level 1 that was accepted and not reported as
-    /// undelivered.
+    /// Returns whether the incident has reached level 1.
     fn has_paged(&self, name: &str) -> bool {
         let (user, ..) = &self.responders[name];
+        self.has_reached(name, user)
+    }
+
+    /// Returns whether the incident's timeline shows a message to the user that was accepted and not reported as
+    /// undelivered.
+    fn has_reached(&self, name: &str, user: &str) -> bool {
         let incidents = self.rig.list(&format!("/incidents?incident_key={name}"), "incidents");
         let Some(id) = incidents.first().and_then(|incident| incident["id"].as_str()) else { return false };
         let entries = self.rig.list(&format!("/incidents/{id}/log_entries"), "log_entries");
         let count = |status: &str| {
             let matches = |entry: &&Value| {
-                entry["user"]["id"] == user.as_str() && entry["channel"]["notification"]["status"] == status
+                entry["user"]["id"] == user && entry["channel"]["notification"]["status"] == status
             };
             entries.iter().filter(matches).count()
         };
