@@ -374,6 +374,11 @@ impl State {
         self.unreached.due_times(&self.retry_paces).map(|(at, _)| at).min().filter(|_| self.has_format_8())
     }
 
+    /// Returns the open incident that reports this heartbeat as missing or failed.
+    pub(crate) fn heartbeat_incident(&self, heartbeat: &Heartbeat) -> Option<IncidentNumber> {
+        self.open_keys.get(&(heartbeat.service, DedupKey::for_heartbeat(heartbeat.id))).copied()
+    }
+
     pub(crate) fn next_heartbeat_check(&self) -> Option<Timestamp> {
         let &(due_at, _) = self.heartbeat_timers.get_min()?;
         Some(if self.has_format_7() { heartbeat::check_time(due_at, self.up_since) } else { due_at })

@@ -8,7 +8,6 @@ use crate::decide::check::{self, Errors, LABEL_MAX};
 use crate::decide::draft::Draft;
 use crate::decide::events;
 use crate::decide::services::heartbeat_pings as beats;
-use crate::event::DedupKey;
 use crate::fact::Fact;
 use crate::id::HeartbeatId;
 use crate::incident::ResolveReason;
@@ -137,9 +136,7 @@ pub(crate) fn delete(draft: &mut Draft, by: Agent, id: HeartbeatId) -> Result<Co
 }
 
 pub(crate) fn resolve_incident(draft: &mut Draft, by: Agent, heartbeat: &Heartbeat) {
-    let open =
-        draft.state.open_keys.get(&(heartbeat.service, DedupKey::for_heartbeat(heartbeat.id))).copied();
-    if let Some(number) = open {
+    if let Some(number) = draft.state.heartbeat_incident(heartbeat) {
         events::resolve(draft, number, by, ResolveReason::Requested);
     }
 }

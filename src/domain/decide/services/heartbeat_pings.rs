@@ -204,7 +204,7 @@ pub(crate) fn rearm_if_resolved(draft: &mut Draft, number: IncidentNumber) {
 fn rearm(draft: &mut Draft, id: HeartbeatId) {
     let Some(heartbeat) = draft.state.heartbeats.get(&id) else { return };
     let is_missed = heartbeat.beat.health == Health::Missed && heartbeat.beat.due_at.is_none();
-    if is_missed && !draft.state.open_keys.contains_key(&(heartbeat.service, DedupKey::for_heartbeat(id))) {
+    if is_missed && draft.state.heartbeat_incident(heartbeat).is_none() {
         let due_at = heartbeat.due_after(draft.now);
         draft.emit(Fact::HeartbeatPostponed { id, due_at });
     }
@@ -213,7 +213,7 @@ fn rearm(draft: &mut Draft, id: HeartbeatId) {
 fn open_incident(draft: &mut Draft, heartbeat: &Heartbeat, title: &str, details: Arc<str>) {
     let key = DedupKey::for_heartbeat(heartbeat.id);
     let Some(service) = draft.state.services.get(&heartbeat.service).cloned() else { return };
-    if service.disabled || draft.state.open_keys.contains_key(&(service.id, key.clone())) {
+    if service.disabled || draft.state.heartbeat_incident(heartbeat).is_some() {
         return;
     }
     let number = draft.next_incident_number();
@@ -236,9 +236,7 @@ fn open_incident(draft: &mut Draft, heartbeat: &Heartbeat, title: &str, details:
 }
 
 fn resolve_incident(draft: &mut Draft, heartbeat: &Heartbeat) {
-    let open =
-        draft.state.open_keys.get(&(heartbeat.service, DedupKey::for_heartbeat(heartbeat.id))).copied();
-    if let Some(number) = open {
+    if let Some(number) = draft.state.heartbeat_incident(heartbeat) {
         draft.flush_repeats(number);
         events::resolve(draft, number, Agent::Service(heartbeat.service), ResolveReason::HeartbeatReturned);
     }

@@ -13,7 +13,6 @@ use crate::decide::draft::Draft;
 use crate::decide::on_call::{policy, schedule};
 use crate::decide::services::{heartbeat, integration, maintenance, service};
 use crate::decide::users::{team, user};
-use crate::event::DedupKey;
 use crate::id::{HeartbeatId, MaintenanceWindowId, ScheduleId, ServiceId, TeamId};
 use crate::on_call::policy::{EscalationRule, Target};
 use crate::on_call::schedule::Schedule;
@@ -86,8 +85,7 @@ fn check_no_override(draft: &Draft, id: ScheduleId) -> Result<(), Rejection> {
 
 fn check_no_heartbeat_incident(draft: &Draft, id: HeartbeatId) -> Result<(), Rejection> {
     let heartbeat = check::find::<Heartbeat>(draft, id)?;
-    let open = draft.state.open_keys.get(&(heartbeat.service, DedupKey::for_heartbeat(id)));
-    ensure_unused(open.is_none(), || {
+    ensure_unused(draft.state.heartbeat_incident(&heartbeat).is_none(), || {
         format!("heartbeat `{}` has an open incident: resolve it first", heartbeat.name)
     })
 }
