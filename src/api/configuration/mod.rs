@@ -214,6 +214,7 @@ async fn plan(cx: &RequestContext, scope: Scope<'_>, request: Apply) -> Result<D
     }
     notes.extend(cx.policy_warnings(&state)?);
     notes.extend(time_zone_warnings(&cx.state, &state));
+    notes.extend(integration_warnings(&cx.state, &state));
     notes.extend(ignored_members);
     notes.extend(sso_members::notes(cx, &state));
     notes.extend(first_ping::plan_notes(&cx.state, &state));
@@ -239,6 +240,19 @@ async fn plan(cx: &RequestContext, scope: Scope<'_>, request: Apply) -> Result<D
         desired,
         state,
     })
+}
+
+/// Warns about integrations that could never page, on the services that change.
+fn integration_warnings(before: &State, after: &State) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for service in after.services.values().filter(|service| before.services.get(&service.id) != Some(service))
+    {
+        warnings.extend(service.integrations.iter().filter_map(|integration| {
+            let warning = integration.settings.warning()?;
+            Some(format!("integration {} on {}: {warning}", integration.name, service.name))
+        }));
+    }
+    warnings
 }
 
 /// Warns about time zones such as `EST`, which are valid but rarely what the user intends.

@@ -324,6 +324,9 @@ async fn show(
 ) -> anyhow::Result<Exit> {
     let request = endpoints::GET_INSTRUCTIONS.call_at(ids_of(&integration));
     let instructions = client.one::<Instructions>(&request).await?;
+    if let Some(warning) = integration.settings.warning() {
+        session.out.warn(warning);
+    }
     let signing = match (kind_of(&integration).can_sign(), integration.signed) {
         (false, _) => String::new(),
         (true, true) => {

@@ -38,6 +38,8 @@ pub struct Email {
     /// The body as a mail client shows it, if that differs from `text`: the HTML version, or flowed text with its
     /// lines joined.
     pub displayed_text: String,
+    /// Whether the sender has wrapped the lines of `text`, and `displayed_text` joins them again.
+    pub is_flowed: bool,
     /// The subjects and bodies of attached emails. This text is included in alerts, but is ignored in replies.
     pub attached_text: String,
     /// The file name and media type of each attachment.
@@ -45,6 +47,8 @@ pub struct Email {
     pub author: Author,
     /// Number of mail servers that the email has passed through.
     pub hops: usize,
+    /// The `Received` header of the first of those servers, or an empty string.
+    pub first_hop: String,
 }
 
 /// An email that has passed through more servers than this is considered to be in a loop.
@@ -74,19 +78,25 @@ impl Email {
     /// ID nor a date. Some devices use one message ID for all their emails, so the key also includes the date,
     /// sender and content.
     pub fn identity(&self) -> Option<String> {
-        let Self { id, date, from, subject, text, attached_text, .. } = self;
+        let Self { id, date, from, subject, text, attached_text, displayed_text, .. } = self;
         let [id, date] = [id, date].map(|header| header.as_deref().unwrap_or_default());
         (!id.is_empty() || !date.is_empty())
-            .then(|| [id, date, &from.join(","), subject, text, attached_text].join("\n"))
+            .then(|| [id, date, &from.join(","), subject, text, attached_text].join("\n") + displayed_text)
     }
 
     /// Like [`Self::identity`], but only for an email with an ID and a current date. A device with a fixed ID and a
-    /// stopped clock repeats the same email when a problem returns, and that must page again. A resolve needs no date,
-    /// because its redelivery could close a newer alert.
+    /// stopped clock repeats the same email when a problem returns, and that must page again.
+    ///
+    /// A resolve needs no date, because its redelivery could close a newer alert. The first mail server's stamp
+    /// stands in for the date, and tells the device's next recovery from a redelivery.
     pub fn alert_identity(&self, action: EventAction, now: Timestamp) -> Option<String> {
         let sent_at = self.date.as_deref().and_then(Timestamp::parse_rfc2822);
         let is_current = sent_at.is_some_and(|at| now.since(at).max(at.since(now)) <= DATE_SKEW_MAX);
-        self.identity().filter(|_| self.id.is_some() && (is_current || action == EventAction::Resolve))
+        let identity = self.identity().filter(|_| self.id.is_some())?;
+        if is_current {
+            return Some(identity);
+        }
+        (action == EventAction::Resolve).then(|| identity + &self.first_hop)
     }
 
     /// Returns a dedup key for an email that has an ID but no [`Self::alert_identity`]. A redelivery then joins the

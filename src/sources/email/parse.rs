@@ -22,6 +22,7 @@ const ATTACHED_DEPTH_MAX: usize = 3;
 struct Content {
     text: String,
     displayed_text: String,
+    is_flowed: bool,
     /// The file name and media type of each attachment.
     attachments: Vec<String>,
     attached_emails: Vec<Vec<u8>>,
@@ -46,7 +47,7 @@ impl Email {
         // Some devices use their local character encoding even in headers.
         let head = encoding::decode(&repaired[..head_bytes], None).text;
         let Some(head) = MessageParser::new().parse_headers(head.as_bytes()) else { return all_text() };
-        let Content { text, displayed_text, attachments, attached_emails } = content(&repaired);
+        let Content { text, displayed_text, is_flowed, attachments, attached_emails } = content(&repaired);
         let delivered = ["X-Original-To", "Envelope-To", "Delivered-To"].map(|name| header(&head, name));
         let references = [head.references(), head.in_reply_to()].into_iter().flatten();
         let mut email = Self {
@@ -63,10 +64,12 @@ impl Email {
             subject: subject(&head),
             text,
             displayed_text,
+            is_flowed,
             attached_text: String::new(),
             attachments,
             author: Author::Person,
             hops: head.headers().all(HeaderName::Received).count(),
+            first_hop: first_hop(&head),
         };
         for attached in attached_emails.into_iter().filter(|_| depth < ATTACHED_DEPTH_MAX) {
             email.attach(Self::parse_at(depth + 1, &attached, None));
@@ -95,6 +98,12 @@ pub(super) fn paragraphs<'a>(texts: impl IntoIterator<Item = &'a String>) -> Str
 pub(super) fn header(head: &Message<'_>, name: &str) -> String {
     let first = head.headers().all(name).next();
     first.map(|field| String::from_utf8_lossy(field.raw_value()).trim().to_lowercase()).unwrap_or_default()
+}
+
+/// Each mail server adds its header at the top, so the first server's comes last.
+fn first_hop(head: &Message<'_>) -> String {
+    let oldest = head.headers().all(HeaderName::Received).last();
+    oldest.map(|field| one_line(&String::from_utf8_lossy(field.raw_value()))).unwrap_or_default()
 }
 
 /// Decodes the subject. An encoded word that touches plain text is set off by a space, because the filters and dedup
@@ -131,14 +140,15 @@ fn content(raw: &[u8]) -> Content {
         .or_else(|| html_version.clone())
         .or_else(|| joined_text(message.parts()))
         .unwrap_or_default();
-    let displayed_text = html_version
+    let rendered = html_version
         .filter(|displayed_text| *displayed_text != text)
-        .or_else(|| html::has_markup(&text).then(|| as_seen(&html::to_text(&text))))
-        .or_else(|| message.text_body().find_map(|part| unflowed(part, &text)));
+        .or_else(|| html::has_markup(&text).then(|| as_seen(&html::to_text(&text))));
+    let joined = message.text_body().find_map(|part| unflowed(part, &text));
     let attached = message.parts().filter(is_file);
     Content {
         text,
-        displayed_text: displayed_text.unwrap_or_default(),
+        is_flowed: rendered.is_none() && joined.is_some(),
+        displayed_text: rendered.or(joined).unwrap_or_default(),
         attachments: attached.take(LISTED_MAX).map(attachment).collect(),
         attached_emails: message.parts().filter(is_email).take(LISTED_MAX).map(attached_email).collect(),
     }

@@ -1,6 +1,8 @@
 //! Turns an email into an event, using PagerDuty's email filters, incident creation modes and parsers. Patterns are
 //! matched without backtracking.
 
+use std::cell::LazyCell;
+
 use pd_base::encoding::truncate_middle;
 use pd_base::integration::settings::{
     self, AutomaticMail, ExtractorKind, Fallback, FilterMode, MatchMode, Opening, ParserAction, Part,
@@ -12,7 +14,7 @@ use serde_json::Map;
 
 use super::parse::paragraphs;
 use super::texts::Texts;
-use super::{Author, Email};
+use super::{Author, Email, html};
 use crate::NewEvent;
 
 /// Maximum length of the email body that is stored in the event.
@@ -67,14 +69,14 @@ impl Rules {
             compiler.parser(parser)
         })?;
         Ok(Self {
-            // If filters or parsers are configured without a mode, assume that they should apply.
+            // If filters are configured without a mode, assume that they should apply.
             filter: match settings.email_filter_mode {
                 _ if filters.is_empty() => None,
                 Some(FilterMode::Off) => None,
                 Some(FilterMode::All) => Some(Test::All(filters)),
                 Some(FilterMode::Any) | None => Some(Test::Any(filters)),
             },
-            opening: settings.email_incident_creation.or((!parsers.is_empty()).then_some(Opening::UseRules)),
+            opening: settings.email_opening(),
             parsers,
             discards: settings.email_parsing_fallback == Some(Fallback::Discard),
             accepts: settings.email_accepts.clone().unwrap_or_default(),
@@ -92,10 +94,10 @@ impl Rules {
             Author::Person | Author::Program | Author::AutomaticReply | Author::Bounce => {}
         }
         let as_sent = Texts::as_sent(email);
-        let all = Texts::all(email);
+        let all = LazyCell::new(|| Texts::all(email));
         let mut event = self.event_from(email, &as_sent);
         // Rules are written from what a mail client shows, and the plain text may be only a stub. An email that pages
-        // as it was sent needs no second try, and its dedup key must not change.
+        // as it was sent needs no second try, and keeps its dedup key unless that may be incomplete.
         let is_doubtful = match &event {
             Ok(event) if event.action == EventAction::Resolve => {
                 self.parser_for(&as_sent).is_some_and(|parser| !parser.test.holds(&all))
@@ -105,6 +107,12 @@ impl Rules {
         };
         if is_doubtful {
             event = self.event_from(email, &all);
+        } else if let Ok(event) = &mut event
+            && self.opening == Some(Opening::UseRules)
+            && may_be_cut_off(&event.key, email)
+            && let Some(parser) = self.parser_for(&as_sent)
+        {
+            parser.apply(&all, event)?;
         }
         Ok((event?, self.opening == Some(Opening::OnlyIfNoOpenIncidents)))
     }
@@ -140,6 +148,13 @@ impl Rules {
         }
         Ok(event)
     }
+}
+
+/// Whether a key that was extracted from the body as it was sent may end at a line wrap or inside an HTML tag.
+/// Different problems could then share it.
+fn may_be_cut_off(key: &str, email: &Email) -> bool {
+    let ends_inside_tag = key.rfind('<') > key.rfind('>');
+    email.is_flowed || (ends_inside_tag && html::has_markup(&email.text))
 }
 
 impl Parser {

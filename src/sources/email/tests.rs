@@ -214,6 +214,45 @@ fn different_emails_sharing_a_message_id_are_not_duplicates() {
     assert_ne!(identity("a@x", "03:00"), identity("a@x", "04:00"));
     assert_ne!(identity("a@x", "03:00"), identity("b@x", "03:00"));
     assert_eq!(read("Subject: on battery").identity(), None);
+
+    let with_html = |html: &str| {
+        let parts = format!("--b\n\nsee HTML\n--b\nContent-Type: text/html\n\n{html}\n--b--\n");
+        read(format!("Message-ID: <1@ups>\nContent-Type: multipart/alternative; boundary=b\n\n{parts}"))
+    };
+    assert_ne!(with_html("<p>on battery").identity(), with_html("<p>overheated").identity());
+}
+
+#[test]
+fn resolve_without_a_date_is_identified_by_the_first_mail_server() {
+    let now = Timestamp::parse("2026-01-05T03:10:00Z").unwrap();
+    let identity = |last_id: &str, first_id: &str| {
+        let hops = format!("Received: by mx id {last_id}\nReceived: by relay id {first_id}");
+        read(format!("{hops}\nMessage-ID: <1@ups>\n\nback on mains"))
+            .alert_identity(EventAction::Resolve, now)
+    };
+    assert_eq!(identity("M1", "R1"), identity("M2", "R1"), "the relay delivered it twice");
+    assert_ne!(identity("M1", "R1"), identity("M2", "R2"), "the device recovered twice");
+}
+
+#[test]
+fn dedup_key_does_not_end_at_a_line_wrap_or_inside_a_tag() {
+    let flowed = "Content-Type: text/plain; format=flowed\n";
+    for (pattern, head, body, key) in [
+        ("Check: (.*)", flowed, "Check: disk on \ndb1\nTime: 03:00", "disk on db1"),
+        ("Check: (.*)", "", "Check: disk \nTime: 03:00", "disk"),
+        (r"Host: (\S+)", "", "<p>Host: <span class=host>db1</span></p>", "db1"),
+        (r"Host: (\S+)", "", "<p>Host: <b>db1</b>\n</p>", "<b>db1</b>"),
+        (r"Check: (\S+)", "", "Check: free<5%", "free<5%"),
+    ] {
+        let extractor =
+            format!("{{type = 'regex', part = 'body', regex = '{pattern}', value_name = 'incident_key'}}");
+        let parser = format!(
+            "action = 'trigger', match_predicate = {{type = 'all'}}, value_extractors = [{extractor}]"
+        );
+        let rules = translator(&format!("email_parsers = [{{{parser}}}]")).unwrap();
+        let (event, _) = rules.email(&read(format!("Subject: alert\n{head}\n{body}"))).unwrap();
+        assert_eq!(event.key, key, "{body}");
+    }
 }
 
 #[test]

@@ -74,6 +74,22 @@ fn problem_that_returns_pages_again_if_the_device_has_a_stopped_clock() {
 }
 
 #[test]
+fn settings_that_discard_every_email_get_a_warning() {
+    let rig = Rig::start_with(CONFIG);
+    let warnings = |command: &[&str]| {
+        let output = rig.pd(command);
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8_lossy(&output.stderr).into_owned()
+    };
+    let settings = "email_incident_creation = 'use_rules'\nemail_parsing_fallback = 'discard'";
+    let discards = rig.secret_file("discards.toml", settings);
+    let added = warnings(&["integration", "add", "default", "email", "--settings", &discards]);
+    assert!(added.contains("no email can open an incident"), "{added}");
+    let parsers = path("docs/senders/mail-rules.toml");
+    assert_eq!(warnings(&["integration", "set", "default", "email", "--settings", &parsers]), "");
+}
+
+#[test]
 fn international_domain_receives_email_in_its_ascii_form() {
     let rig = Rig::start_with(CONFIG);
     rig.add_integration(&["email", "--address", "alarm@bücher.example"]);
