@@ -1,4 +1,4 @@
-//! Runs one seed of each simulation mode. The `simulation` benchmark runs any number of seeds.
+//! Runs one seed of each simulation mode, and a few seeds that reach rare cases. The `simulation` benchmark runs any number of seeds.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "tests; the output names seeds")]
 
@@ -69,4 +69,21 @@ fn upgrade_mode_produces_different_runs_for_different_seeds() {
         clean_run(seed(), Mode::Upgrade, false).hash,
         clean_run(seed() + 1, Mode::Upgrade, false).hash
     );
+}
+
+// Each of these seeds reaches a case that about one seed in a thousand does.
+
+#[test]
+fn standby_that_cannot_load_a_snapshot_backs_off() {
+    clean_run(901_082_270, Mode::Liveness, false);
+}
+
+#[test]
+fn thawed_server_does_not_take_over_from_a_peer_on_a_slow_store() {
+    clean_run(901_081_677, Mode::Overload, false);
+}
+
+#[test]
+fn recovery_waits_for_a_paging_peer_that_returns_with_the_database() {
+    clean_run(901_082_228, Mode::Outage, false);
 }

@@ -208,7 +208,10 @@ impl Controller {
         if current.is_leader {
             self.elect(&mut current).await;
         }
-        let knows_peers = *outage.surveyed_at.lock() >= current.began;
+        // A peer that could not be reached may have come back together with the store, and may be paging.
+        let has_heard_all = outage.deps.buffer.peers().unreachable().is_empty();
+        let knows_peers =
+            *outage.surveyed_at.lock() >= if has_heard_all { current.began } else { recovery.began };
         let work = if recovery.has_begun_merging() {
             Work::Nothing
         } else if current.is_leader {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use pd_base::backoff::Backoff;
 use pd_base::latency_window::LatencyWindow;
 use pd_base::time::Timestamp;
 use pd_domain::span::Span;
@@ -40,6 +41,8 @@ pub(super) struct Following {
     pub(super) read_failed: bool,
     /// Whether the last read of the stage's journal failed.
     pub(super) follow_failed: bool,
+    /// Paces [`Loop::catch_up`] while reads fail.
+    backoff: Backoff,
     /// When this process last checked the sources for work that another process should be doing.
     pub(super) sources_checked_at: Option<Duration>,
     /// Start times of the two latest successful checks of the sources. Any work found by the later check arrived
@@ -55,7 +58,7 @@ pub(super) struct Following {
 }
 
 impl Following {
-    pub(super) fn new(now: Duration) -> Self {
+    pub(super) fn new(now: Duration, backoff: Backoff) -> Self {
         Self {
             read_latency: LatencyWindow::default(),
             verified_at: Duration::ZERO,
@@ -63,6 +66,7 @@ impl Following {
             known_until: Duration::ZERO,
             read_failed: false,
             follow_failed: false,
+            backoff,
             sources_checked_at: None,
             successful_checks: [now; 2],
             remote_backlog_since: None,
@@ -95,8 +99,15 @@ impl<S: Stage> Loop<S> {
     }
 
     /// Applies one batch of other processes' entries. Returns whether there were any.
+    ///
+    /// Pauses after a failed read, because the work that needed the entries is tried again without waiting for a poll.
     pub(super) async fn catch_up(&mut self) -> Result<bool, Error> {
-        self.catch_up_with(Verify::AfterRead).await
+        let has_advanced = self.catch_up_with(Verify::AfterRead).await?;
+        if self.following.follow_failed {
+            let pause = self.following.backoff.next_pause(&*self.env.ids);
+            self.env.sleep(pause).await;
+        }
+        Ok(has_advanced)
     }
 
     async fn catch_up_with(&mut self, verify: Verify) -> Result<bool, Error> {
@@ -113,6 +124,7 @@ impl<S: Stage> Loop<S> {
         self.following.follow_failed = new_entries.is_err();
         if new_entries.is_ok() {
             self.following.known_until = self.following.followed_at;
+            self.following.backoff.reset();
         }
         match new_entries {
             Ok(NewEntries::Entries(entries)) => {
@@ -158,6 +170,10 @@ impl<S: Stage> Loop<S> {
             let written_at = self.estimate_write_time(entry, written_after);
             peer_settings.dead_peers.record_alive(entry.writer, written_at);
             for kind in self.work_done(&body, timers, &self.replica.state) {
+                if kind == WorkKind::Consuming && self.ownership.has_proven(kind) {
+                    // An active process rarely reads its own journal, so its samples may predate a slowdown.
+                    self.following.read_latency = LatencyWindow::default();
+                }
                 self.ownership.record_remote_work(kind, entry.writer, written_at);
             }
             // Every batch fires the timers that are due, so the writer's next batch will fire this one.

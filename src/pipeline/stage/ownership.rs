@@ -163,6 +163,11 @@ impl Ownership {
         work.proven = true;
     }
 
+    /// Whether this process owns the work and has appended an entry for it.
+    pub(super) fn has_proven(&self, kind: WorkKind) -> bool {
+        self.work.get(&kind).is_some_and(|work| work.owned && work.proven)
+    }
+
     /// Whether this process has taken the work over and not appended anything yet.
     pub(super) fn is_unproven(&self, kind: WorkKind) -> bool {
         self.takes_over_from(kind).is_some()

@@ -130,7 +130,7 @@ impl<S: Stage> Loop<S> {
         let this = Self {
             store: env.store(&journal),
             batching: Batching::new(&settings, in_order_until),
-            following: Following::new(now),
+            following: Following::new(now, settings.backoff()),
             publishers,
             stage,
             env,
