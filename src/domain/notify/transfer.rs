@@ -45,10 +45,16 @@ pub(super) fn apply(state: &mut State, transfer: &PageTransfer) {
             }
             // The other side does not know about an attempt that is in progress here, and would repeat it.
             let in_progress =
-                before.get(&id).filter(|ours| !ours.is_planned() && ours.attempts > notification.attempts);
+                before.get(&id).filter(|ours| has_newer_attempt_in_progress(ours, notification));
             insert(state, id, in_progress.map_or(notification, Arc::as_ref).clone());
         }
     }
+}
+
+fn has_newer_attempt_in_progress(ours: &Notification, theirs: &Notification) -> bool {
+    // If each side began on its own, their counts of attempts cannot be compared.
+    let began_later = ours.first_tried > theirs.first_tried;
+    !ours.is_planned() && (began_later || ours.attempts > theirs.attempts)
 }
 
 /// Returns the outcome and its time, if this side has already sent the notification.

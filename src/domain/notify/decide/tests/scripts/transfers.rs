@@ -99,6 +99,28 @@ fn sent_fallback_is_not_planned_again() {
 }
 
 #[test]
+fn failed_attempt_during_the_outage_does_not_replace_a_later_one_in_progress() {
+    let refused = AttemptOutcome::Retry { after: None, reason: "refused".into() };
+    let capacity = Input::Capacity { process: THEM, channels: ROOM.to_vec(), excluded: Arc::default() };
+    let page = IncidentsFact::UserPaged(Box::new(paged(1, at(0.0), &[(0, EMAIL)], &[])));
+    let mut local = step(&new_state(), &[Input::Incidents(page), capacity], at(0.0)).state;
+    local = step(&local, &[latest_outcome(parse("1-0"), THEM, refused, 0)], at(1.0)).state;
+    check(
+        "the database resumes before the server that paged has merged",
+        true,
+        vec![
+            (20.0, vec![Page(1, &[(0, EMAIL)], &[]), Offer(US, ROOM)], "page 1; us claims 1-0"),
+            (21.0, vec![copy_from(&local)], "transfer"),
+            (
+                22.0,
+                vec![In::OutcomeOfClaimAt(20.0, "1-0", AttemptOutcome::sent("ok"))],
+                "sent 1-0; reached 1",
+            ),
+        ],
+    );
+}
+
+#[test]
 fn failure_from_before_the_outage_does_not_release_the_retry_in_progress() {
     let refused = || AttemptOutcome::Retry { after: None, reason: "refused".into() };
     let capacity = || Input::Capacity { process: US, channels: ROOM.to_vec(), excluded: Arc::default() };
