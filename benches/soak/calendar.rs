@@ -51,8 +51,12 @@ impl Calendar {
     /// Returns how the server is restarted at the end of the day, if it is.
     pub(crate) fn restart(self, day: u32) -> Option<Restart> {
         let middle = self.middle_third().start;
-        let has_restart = day < middle + STARTUP_DAYS || day >= self.days - STARTUP_DAYS;
-        has_restart.then_some(if day.is_multiple_of(2) { Restart::Graceful } else { Restart::Kill })
+        if day < middle {
+            return Some(if day.is_multiple_of(2) { Restart::Graceful } else { Restart::Kill });
+        }
+        // A graceful stop takes a snapshot, which halves the next startup. The days that are compared must be alike.
+        let is_compared = day < middle + STARTUP_DAYS || day >= self.days - STARTUP_DAYS;
+        is_compared.then_some(Restart::Kill)
     }
 }
 
