@@ -64,6 +64,11 @@ impl Translator {
         })
     }
 
+    /// Describes a likely mistake in settings that are valid, such as filters that discard every email.
+    pub fn warning_for(settings: &Settings) -> Option<&'static str> {
+        email::Rules::new(settings).ok()?.warning()
+    }
+
     /// Translates a webhook payload. `body` must come from `json::parse_any`.
     pub fn webhook(&self, kind: IntegrationKind, body: &Value) -> Translation {
         self.webhook_within(kind, body, &mut Budget::default())

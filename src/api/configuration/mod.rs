@@ -22,6 +22,7 @@ use pd_domain::query::ownership::Teams;
 use pd_domain::state::State;
 use pd_domain::system::config_source::ConfigSource;
 use pd_domain::user::team::Team;
+use pd_sources::Translator;
 use pd_wire::configuration::{Apply, Change, Configuration, Field, Plan, Rename};
 use pd_wire::endpoints;
 use pd_wire::rest::envelope::One;
@@ -242,13 +243,13 @@ async fn plan(cx: &RequestContext, scope: Scope<'_>, request: Apply) -> Result<D
     })
 }
 
-/// Warns about integrations that could never page, on the services that change.
+/// Warns about likely mistakes in integration settings, on the services that change.
 fn integration_warnings(before: &State, after: &State) -> Vec<String> {
     let mut warnings = Vec::new();
     for service in after.services.values().filter(|service| before.services.get(&service.id) != Some(service))
     {
         warnings.extend(service.integrations.iter().filter_map(|integration| {
-            let warning = integration.settings.warning()?;
+            let warning = Translator::warning_for(&integration.settings)?;
             Some(format!("integration {} on {}: {warning}", integration.name, service.name))
         }));
     }

@@ -48,24 +48,6 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Returns `email_incident_creation`. Parsers that are configured without it are assumed to apply.
-    pub fn email_opening(&self) -> Option<Opening> {
-        let has_parsers = self.email_parsers.iter().flatten().next().is_some();
-        self.email_incident_creation.or(has_parsers.then_some(Opening::UseRules))
-    }
-
-    /// Explains the problem with settings that are valid, but under which nobody would ever be paged.
-    pub fn warning(&self) -> Option<&'static str> {
-        let can_trigger =
-            self.email_parsers.iter().flatten().any(|parser| parser.action == ParserAction::Trigger);
-        let discards_the_rest = self.email_opening() == Some(Opening::UseRules)
-            && self.email_parsing_fallback == Some(Fallback::Discard);
-        (discards_the_rest && !can_trigger).then_some(
-            "no email can open an incident: add a parser with `action = \"trigger\"`, \
-             or set `email_parsing_fallback` to `open_new_incident`",
-        )
-    }
-
     /// Fills in unset fields from `old`.
     #[must_use]
     pub fn or(self, old: Self) -> Self {

@@ -12,6 +12,7 @@ use pd_base::integration::settings::Settings;
 use pd_base::kind::Kind;
 use pd_client::names::{self, NameMatch};
 use pd_client::{Client, Typed};
+use pd_sources::Translator;
 use pd_wire::endpoint::Call;
 use pd_wire::endpoints;
 use pd_wire::param;
@@ -324,7 +325,7 @@ async fn show(
 ) -> anyhow::Result<Exit> {
     let request = endpoints::GET_INSTRUCTIONS.call_at(ids_of(&integration));
     let instructions = client.one::<Instructions>(&request).await?;
-    if let Some(warning) = integration.settings.warning() {
+    if let Some(warning) = Translator::warning_for(&integration.settings) {
         session.out.warn(warning);
     }
     let signing = match (kind_of(&integration).can_sign(), integration.signed) {

@@ -6,6 +6,8 @@ mod collector;
 mod headers;
 mod html;
 mod parse;
+#[cfg(test)]
+mod rule_tests;
 mod rules;
 #[cfg(test)]
 mod tests;

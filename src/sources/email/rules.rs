@@ -69,18 +69,45 @@ impl Rules {
             compiler.parser(parser)
         })?;
         Ok(Self {
-            // If filters are configured without a mode, assume that they should apply.
+            // If filters or parsers are configured without a mode, assume that they should apply.
             filter: match settings.email_filter_mode {
                 _ if filters.is_empty() => None,
                 Some(FilterMode::Off) => None,
                 Some(FilterMode::All) => Some(Test::All(filters)),
                 Some(FilterMode::Any) | None => Some(Test::Any(filters)),
             },
-            opening: settings.email_opening(),
+            opening: settings.email_incident_creation.or((!parsers.is_empty()).then_some(Opening::UseRules)),
             parsers,
             discards: settings.email_parsing_fallback == Some(Fallback::Discard),
             accepts: settings.email_accepts.clone().unwrap_or_default(),
         })
+    }
+
+    /// Describes a likely mistake in settings that are valid.
+    pub(crate) fn warning(&self) -> Option<&'static str> {
+        if self.filter.as_ref().and_then(Test::fixed_result) == Some(false) {
+            return Some(
+                "the filters discard every email: check for a `no-match` pattern that is empty or has a stray `|`",
+            );
+        }
+        if self.opening != Some(Opening::UseRules) {
+            return (!self.parsers.is_empty())
+                .then_some("the parsers are not used: set `email_incident_creation` to `use_rules`");
+        }
+        for parser in &self.parsers {
+            if parser.action == ParserAction::Trigger {
+                return None;
+            }
+            if parser.test.fixed_result() == Some(true) {
+                return Some(
+                    "a resolve parser matches every email, so none can open an incident: \
+                     check for a `matcher` that is empty or has a stray `|`",
+                );
+            }
+        }
+        self.discards.then_some(
+            "no email can open an incident: add a trigger parser, or set `email_parsing_fallback` to `open_new_incident`",
+        )
     }
 
     pub(crate) fn translate(&self, email: &Email) -> Result<(NewEvent, bool), &'static str> {
@@ -97,7 +124,7 @@ impl Rules {
         let all = LazyCell::new(|| Texts::all(email));
         let mut event = self.event_from(email, &as_sent);
         // Rules are written from what a mail client shows, and the plain text may be only a stub. An email that pages
-        // as it was sent needs no second try, and keeps its dedup key unless that may be incomplete.
+        // as it was sent needs no second try, and keeps its dedup key unless that is incomplete.
         let is_doubtful = match &event {
             Ok(event) if event.action == EventAction::Resolve => {
                 self.parser_for(&as_sent).is_some_and(|parser| !parser.test.holds(&all))
@@ -109,7 +136,7 @@ impl Rules {
             event = self.event_from(email, &all);
         } else if let Ok(event) = &mut event
             && self.opening == Some(Opening::UseRules)
-            && may_be_cut_off(&event.key, email)
+            && is_cut_off(&event.key, email)
             && let Some(parser) = self.parser_for(&as_sent)
         {
             parser.apply(&all, event)?;
@@ -150,11 +177,9 @@ impl Rules {
     }
 }
 
-/// Whether a key that was extracted from the body as it was sent may end at a line wrap or inside an HTML tag.
-/// Different problems could then share it.
-fn may_be_cut_off(key: &str, email: &Email) -> bool {
-    let ends_inside_tag = key.rfind('<') > key.rfind('>');
-    email.is_flowed || (ends_inside_tag && html::has_markup(&email.text))
+/// Whether a key from HTML that was sent as plain text ends inside a tag. Different problems could then share it.
+fn is_cut_off(key: &str, email: &Email) -> bool {
+    key.rfind('<') > key.rfind('>') && html::has_markup(&email.text)
 }
 
 impl Parser {
@@ -190,6 +215,24 @@ impl Test {
             Self::Any(tests) => tests.iter().any(|test| test.holds(texts)),
             Self::None(tests) => !tests.iter().any(|test| test.holds(texts)),
             Self::Matches(part, pattern) => texts.of(*part).iter().any(|text| pattern.is_match(text)),
+        }
+    }
+
+    /// Returns the test's result if it is evidently the same for every email.
+    fn fixed_result(&self) -> Option<bool> {
+        let any_is = |tests: &[Self], result: bool| {
+            let results: Vec<_> = tests.iter().map(Self::fixed_result).collect();
+            let is_found = results.contains(&Some(result));
+            (is_found || !results.contains(&None)).then_some(is_found)
+        };
+        match self {
+            Self::All(tests) => any_is(tests, false).map(|has_failure| !has_failure),
+            Self::Any(tests) => any_is(tests, true),
+            Self::None(tests) => any_is(tests, true).map(|has_match| !has_match),
+            Self::Matches(_, pattern) => {
+                let printable: String = (' '..='~').collect();
+                (pattern.is_match("") && pattern.is_match(&printable)).then_some(true)
+            }
         }
     }
 }
@@ -257,11 +300,11 @@ impl Compiler {
                 ExtractorKind::Entire => "(?s).*".to_owned(),
                 ExtractorKind::Regex => extractor.regex.clone().ok_or("`regex` is missing")?,
                 ExtractorKind::Between => {
-                    format!(
-                        "(?s){}(.*?){}",
-                        mark(&extractor.starts_after, r"\A"),
-                        mark(&extractor.ends_before, r"\z")
-                    )
+                    let start = mark(&extractor.starts_after, r"\A");
+                    let end = mark(&extractor.ends_before, r"\z");
+                    // The body is trimmed, so its last line has no line break.
+                    let end = if end == "\n" { "$" } else { &end };
+                    format!("(?s){start}(.*?){end}")
                 }
             };
             Ok((extractor.value_name.clone(), extractor.part, self.pattern(&source)?))

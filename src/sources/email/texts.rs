@@ -15,20 +15,24 @@ pub(super) struct Texts {
 }
 
 impl Texts {
-    /// Has one version of each part.
+    /// Has one version of each part. The line wraps of flowed text are not part of what the sender wrote.
     pub(super) fn as_sent(email: &Email) -> Self {
+        let text = if email.is_flowed { &email.displayed_text } else { &email.text };
         Self {
             subject: vec![email.subject.clone()],
-            body: vec![paragraphs([&email.text, &email.attached_text])],
+            body: vec![paragraphs([text, &email.attached_text])],
             from: vec![email.from.join("\n")],
         }
     }
 
-    /// Also has the body as a mail client shows it, and the other spellings of the senders' addresses.
+    /// Also has the body's other version, and the other spellings of the senders' addresses.
     pub(super) fn all(email: &Email) -> Self {
         let mut texts = Self::as_sent(email);
-        if !email.displayed_text.is_empty() {
-            // It comes first, so that a value is not extracted from markup or from half of a wrapped line.
+        if email.is_flowed {
+            // A sender may declare flowed text, and still leave a space at the end of a real line.
+            texts.body.push(email.text.clone());
+        } else if !email.displayed_text.is_empty() {
+            // It comes first, so that a value is not extracted from markup.
             texts.body.insert(0, email.displayed_text.clone());
         }
         texts.from.extend(email.from.iter().flat_map(|address| address_spellings(&fold_name(address))));

@@ -65,6 +65,9 @@ pub(super) async fn run(session: &mut Session, args: Args) -> anyhow::Result<Exi
     }
     let translator =
         Translator::new(&settings).map_err(|error| CliError::usage(error, "fix the settings file"))?;
+    if let Some(warning) = Translator::warning_for(&settings) {
+        session.out.warn(warning);
+    }
     let mut result = translator.preview(kind, &body);
     if let Some((client, key)) = server {
         for event in result["events"].as_array_mut().into_iter().flatten() {

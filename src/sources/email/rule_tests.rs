@@ -1,0 +1,65 @@
+//! Tests of parsers on wrapped text, and of the warnings about settings.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use pd_domain::event::EventAction::{Resolve, Trigger};
+
+use super::Email;
+use crate::Translator;
+use crate::tests::translator;
+
+const HOST: &str = r"type = 'regex', regex = 'Host (\S+)'";
+
+fn parser(action: &str, pattern: &str, extractor: &str) -> String {
+    let predicate = format!("{{type = 'regex', part = 'body', matcher = '{pattern}'}}");
+    let key = format!("{{{extractor}, part = 'body', value_name = 'incident_key'}}");
+    format!("{{action = '{action}', match_predicate = {predicate}, value_extractors = [{key}]}}")
+}
+
+fn parsers(list: &[(&str, &str)]) -> String {
+    let list: Vec<_> = list.iter().map(|(action, pattern)| parser(action, pattern, HOST)).collect();
+    format!("email_parsers = [{}]", list.join(", "))
+}
+
+#[test]
+fn line_wrap_does_not_change_which_parser_applies() {
+    let rules = translator(&parsers(&[("resolve", "^OK|is back up"), ("trigger", "Host")])).unwrap();
+    for (body, action) in [("Host db1 is still not \nOK", Trigger), ("Host db1 is \nback up", Resolve)] {
+        let raw = format!("Subject: alert\nContent-Type: text/plain; format=flowed\n\n{body}");
+        let (event, _) = rules.email(&Email::parse(raw.as_bytes(), None)).unwrap();
+        assert_eq!((event.action, &*event.key), (action, "db1"), "{body}");
+    }
+}
+
+#[test]
+fn value_that_ends_with_its_line_is_found_on_the_last_line() {
+    let to_line_end = r#"type = 'between', starts_after = 'Host', ends_before = "\n""#;
+    let rules = translator(&format!("email_parsers = [{}]", parser("trigger", "Host", to_line_end))).unwrap();
+    for body in ["Host db1\nis down\n", "Down:\nHost db1\n"] {
+        let email = Email::parse(format!("Subject: alert\n\n{body}").as_bytes(), None);
+        assert_eq!(rules.email(&email).unwrap().0.key, "db1", "{body}");
+    }
+}
+
+#[test]
+fn settings_with_a_likely_mistake_get_a_warning() {
+    let excludes = |pattern| format!("{{subject_mode = 'no-match', subject_regex = '{pattern}'}}");
+    let filters = |list: &[String]| format!("email_filters = [{}]", list.join(", "));
+    let discard = "email_parsing_fallback = 'discard'";
+    let usual = parsers(&[("resolve", "OK"), ("trigger", "")]);
+    for (settings, expected) in [
+        (String::new(), None),
+        (filters(&[excludes("weekly|")]), Some("the filters discard every email")),
+        (filters(&[excludes("")]), Some("the filters discard every email")),
+        (filters(&[excludes("^$")]), None),
+        (filters(&[excludes(""), excludes("weekly")]), None),
+        (format!("{discard}\n{usual}"), None),
+        (format!("email_incident_creation = 'on_new_email'\n{usual}"), Some("the parsers are not used")),
+        (parsers(&[("resolve", "OK|"), ("trigger", "down")]), Some("a resolve parser matches every email")),
+        (parsers(&[("trigger", "down"), ("resolve", "")]), None),
+        (parsers(&[("resolve", "OK")]), None),
+        (format!("{discard}\n{}", parsers(&[("resolve", "OK")])), Some("no email can open an incident")),
+    ] {
+        let warning = Translator::warning_for(&toml::from_str(&settings).unwrap());
+        assert_eq!(warning.and_then(|warning| warning.split([':', ',']).next()), expected, "{settings}");
+    }
+}
