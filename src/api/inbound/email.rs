@@ -92,7 +92,8 @@ impl Translation {
         let text = without_tokens(&email.text);
         let attached_text = without_tokens(&email.attached_text);
         let displayed_text = without_tokens(&email.displayed_text);
-        let redacted = Email { text, displayed_text, attached_text, ..email.clone() };
+        let unwrapped_body = email.unwrapped_body.as_deref().map(without_tokens);
+        let redacted = Email { text, displayed_text, attached_text, unwrapped_body, ..email.clone() };
         let in_loop = redacted.in_loop(own_domain);
         let mut events = Vec::new();
         let mut targets = Vec::new();

@@ -37,13 +37,12 @@ pub struct Email {
     pub to: Vec<String>,
     pub subject: String,
     pub text: String,
-    /// The body as a mail client shows it, if that differs from `text`: the HTML version, or flowed text with its
-    /// lines joined.
+    /// The HTML version of the body, converted to text, if that differs from `text`.
     pub displayed_text: String,
-    /// Whether the sender has wrapped the lines of `text`, and `displayed_text` joins them again.
-    pub is_flowed: bool,
     /// The subjects and bodies of attached emails. This text is included in alerts, but is ignored in replies.
     pub attached_text: String,
+    /// `text` and `attached_text` with their wrapped lines joined, if either is `format=flowed`.
+    pub unwrapped_body: Option<String>,
     /// The file name and media type of each attachment.
     pub attachments: Vec<String>,
     pub author: Author,
@@ -59,6 +58,15 @@ const HOPS_MAX: usize = 50;
 const DATE_SKEW_MAX: Duration = Duration::from_hours(24);
 
 impl Email {
+    /// Returns the text and the attached emails, without the line wraps that their senders' software added.
+    fn body(&self) -> String {
+        self.unwrapped_body.clone().unwrap_or_else(|| self.wrapped_body())
+    }
+
+    fn wrapped_body(&self) -> String {
+        parse::paragraphs([&self.text, &self.attached_text])
+    }
+
     /// Detects mail loops, and returns a description of the loop if there is one. No integration may accept an
     /// email that is in a loop. `own_domain` is the domain that this installation sends email from.
     pub fn in_loop(&self, own_domain: Option<&str>) -> Option<&'static str> {

@@ -22,7 +22,7 @@ const ATTACHED_DEPTH_MAX: usize = 3;
 struct Content {
     text: String,
     displayed_text: String,
-    is_flowed: bool,
+    unwrapped_body: Option<String>,
     /// The file name and media type of each attachment.
     attachments: Vec<String>,
     attached_emails: Vec<Vec<u8>>,
@@ -47,7 +47,8 @@ impl Email {
         // Some devices use their local character encoding even in headers.
         let head = encoding::decode(&repaired[..head_bytes], None).text;
         let Some(head) = MessageParser::new().parse_headers(head.as_bytes()) else { return all_text() };
-        let Content { text, displayed_text, is_flowed, attachments, attached_emails } = content(&repaired);
+        let Content { text, displayed_text, unwrapped_body, attachments, attached_emails } =
+            content(&repaired);
         let delivered = ["X-Original-To", "Envelope-To", "Delivered-To"].map(|name| header(&head, name));
         let references = [head.references(), head.in_reply_to()].into_iter().flatten();
         let mut email = Self {
@@ -64,8 +65,8 @@ impl Email {
             subject: subject(&head),
             text,
             displayed_text,
-            is_flowed,
             attached_text: String::new(),
+            unwrapped_body,
             attachments,
             author: Author::Person,
             hops: head.headers().all(HeaderName::Received).count(),
@@ -79,6 +80,9 @@ impl Email {
     }
 
     fn attach(&mut self, attached: Self) {
+        if self.unwrapped_body.is_some() || attached.unwrapped_body.is_some() {
+            self.unwrapped_body = Some(paragraphs([&self.body(), &attached.subject, &attached.body()]));
+        }
         let texts = [&self.attached_text, &attached.subject, &attached.text, &attached.attached_text];
         self.attached_text = paragraphs(texts);
         self.displayed_text = paragraphs([&self.displayed_text, &attached.displayed_text]);
@@ -140,15 +144,17 @@ fn content(raw: &[u8]) -> Content {
         .or_else(|| html_version.clone())
         .or_else(|| joined_text(message.parts()))
         .unwrap_or_default();
-    let rendered = html_version
+    let unwrapped_body = message.text_body().find_map(|part| unflowed(part, &text));
+    let written = unwrapped_body.as_ref().unwrap_or(&text);
+    let displayed_text = html_version
         .filter(|displayed_text| *displayed_text != text)
-        .or_else(|| html::has_markup(&text).then(|| as_seen(&html::to_text(&text))));
-    let joined = message.text_body().find_map(|part| unflowed(part, &text));
+        .or_else(|| html::has_markup(written).then(|| as_seen(&html::to_text(written))))
+        .unwrap_or_default();
     let attached = message.parts().filter(is_file);
     Content {
         text,
-        is_flowed: rendered.is_none() && joined.is_some(),
-        displayed_text: rendered.or(joined).unwrap_or_default(),
+        displayed_text,
+        unwrapped_body,
         attachments: attached.take(LISTED_MAX).map(attachment).collect(),
         attached_emails: message.parts().filter(is_email).take(LISTED_MAX).map(attached_email).collect(),
     }

@@ -20,14 +20,57 @@ fn parsers(list: &[(&str, &str)]) -> String {
     format!("email_parsers = [{}]", list.join(", "))
 }
 
+fn flowed(text: &str) -> String {
+    format!("Content-Type: text/plain; format=flowed\n\n{text}")
+}
+
+fn multipart(subtype: &str, first: &str, second: &str) -> String {
+    let boundary = format!("--{subtype}");
+    let head = format!("Content-Type: multipart/{subtype}; boundary={subtype}");
+    format!("{head}\n\n{boundary}\n{first}\n{boundary}\n{second}\n{boundary}--\n")
+}
+
+fn with_html(part: &str, html: &str) -> String {
+    multipart("alternative", part, &format!("Content-Type: text/html\n\n<p>{html}</p>"))
+}
+
+fn with_attached(part: &str, attached: &str) -> String {
+    multipart("mixed", part, &format!("Content-Type: message/rfc822\n\nSubject: original\n{attached}"))
+}
+
+fn alert(content: &str) -> Email {
+    Email::parse(format!("Subject: alert\n{content}").as_bytes(), None)
+}
+
 #[test]
 fn line_wrap_does_not_change_which_parser_applies() {
     let rules = translator(&parsers(&[("resolve", "^OK|is back up"), ("trigger", "Host")])).unwrap();
     for (body, action) in [("Host db1 is still not \nOK", Trigger), ("Host db1 is \nback up", Resolve)] {
-        let raw = format!("Subject: alert\nContent-Type: text/plain; format=flowed\n\n{body}");
-        let (event, _) = rules.email(&Email::parse(raw.as_bytes(), None)).unwrap();
-        assert_eq!((event.action, &*event.key), (action, "db1"), "{body}");
+        for content in [
+            flowed(body),
+            with_html(&flowed(body), &body.replace('\n', "")),
+            flowed(&format!("<p>Report</p>\n{body}")),
+            with_attached("Content-Type: text/plain\n\nForwarded", &flowed(body)),
+        ] {
+            let (event, _) = rules.email(&alert(&content)).unwrap();
+            assert_eq!((event.action, &*event.key), (action, "db1"), "{content}");
+        }
     }
+}
+
+#[test]
+fn line_wrap_does_not_resolve_what_only_the_html_version_reports() {
+    let parsers = parsers(&[("resolve", "^OK"), ("trigger", "CRITICAL")]);
+    let rules = translator(&format!("email_parsing_fallback = 'discard'\n{parsers}")).unwrap();
+    let content = with_html(&flowed("Host db1 is still not \nOK"), "Host db1 is CRITICAL");
+    assert_eq!(rules.email(&alert(&content)).unwrap().0.action, Trigger);
+}
+
+#[test]
+fn attached_text_appears_once_in_a_flowed_body() {
+    let content = with_attached(&flowed("See \nbelow"), &flowed("db1 is \ndown"));
+    let (event, _) = translator("").unwrap().email(&alert(&content)).unwrap();
+    assert_eq!(event.details["body"], "See below\n\noriginal\n\ndb1 is down");
 }
 
 #[test]

@@ -1,8 +1,6 @@
 //! Turns an email into an event, using PagerDuty's email filters, incident creation modes and parsers. Patterns are
 //! matched without backtracking.
 
-use std::cell::LazyCell;
-
 use pd_base::encoding::truncate_middle;
 use pd_base::integration::settings::{
     self, AutomaticMail, ExtractorKind, Fallback, FilterMode, MatchMode, Opening, ParserAction, Part,
@@ -120,28 +118,32 @@ impl Rules {
             }
             Author::Person | Author::Program | Author::AutomaticReply | Author::Bounce => {}
         }
-        let as_sent = Texts::as_sent(email);
-        let all = LazyCell::new(|| Texts::all(email));
-        let mut event = self.event_from(email, &as_sent);
         // Rules are written from what a mail client shows, and the plain text may be only a stub. An email that pages
-        // as it was sent needs no second try, and keeps its dedup key unless that is incomplete.
-        let is_doubtful = match &event {
-            Ok(event) if event.action == EventAction::Resolve => {
-                self.parser_for(&as_sent).is_some_and(|parser| !parser.test.holds(&all))
-            }
-            Ok(_) => false,
-            Err(_) => true,
+        // as it was sent needs no further try, so its dedup key does not depend on the other versions.
+        let certain = [Texts::as_sent, Texts::as_displayed]
+            .into_iter()
+            .find_map(|version| self.certain_event(email, &version(email)));
+        let event = match certain {
+            Some(event) => event,
+            None => self.event_from(email, &Texts::all(email))?,
         };
-        if is_doubtful {
-            event = self.event_from(email, &all);
-        } else if let Ok(event) = &mut event
-            && self.opening == Some(Opening::UseRules)
-            && is_cut_off(&event.key, email)
-            && let Some(parser) = self.parser_for(&as_sent)
-        {
-            parser.apply(&all, event)?;
+        Ok((event, self.opening == Some(Opening::OnlyIfNoOpenIncidents)))
+    }
+
+    /// Returns `None` if `texts` give no event, or a resolve that another version of the email contradicts.
+    fn certain_event(&self, email: &Email, texts: &Texts) -> Option<NewEvent> {
+        let mut event = self.event_from(email, texts).ok()?;
+        let is_resolve = event.action == EventAction::Resolve;
+        if is_resolve && !self.parser_for(texts)?.test.holds(&Texts::all(email)) {
+            return None;
         }
-        Ok((event?, self.opening == Some(Opening::OnlyIfNoOpenIncidents)))
+        if self.opening == Some(Opening::UseRules)
+            && is_cut_off(&event.key, email)
+            && let Some(parser) = self.parser_for(texts)
+        {
+            parser.apply(&Texts::as_displayed(email), &mut event).ok()?;
+        }
+        Some(event)
     }
 
     fn parser_for(&self, texts: &Texts) -> Option<&Parser> {

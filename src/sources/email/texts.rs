@@ -6,7 +6,6 @@ use pd_domain::object::fold_name;
 use pd_domain::service::address_spellings;
 
 use super::Email;
-use super::parse::paragraphs;
 
 pub(super) struct Texts {
     subject: Vec<String>,
@@ -15,27 +14,33 @@ pub(super) struct Texts {
 }
 
 impl Texts {
-    /// Has one version of each part. The line wraps of flowed text are not part of what the sender wrote.
+    /// Has one version of each part.
     pub(super) fn as_sent(email: &Email) -> Self {
-        let text = if email.is_flowed { &email.displayed_text } else { &email.text };
         Self {
             subject: vec![email.subject.clone()],
-            body: vec![paragraphs([text, &email.attached_text])],
+            body: vec![email.body()],
             from: vec![email.from.join("\n")],
         }
     }
 
-    /// Also has the body's other version, and the other spellings of the senders' addresses.
-    pub(super) fn all(email: &Email) -> Self {
+    /// Also has the body's HTML version, and the other spellings of the senders' addresses.
+    pub(super) fn as_displayed(email: &Email) -> Self {
         let mut texts = Self::as_sent(email);
-        if email.is_flowed {
-            // A sender may declare flowed text, and still leave a space at the end of a real line.
-            texts.body.push(email.text.clone());
-        } else if !email.displayed_text.is_empty() {
+        if !email.displayed_text.is_empty() {
             // It comes first, so that a value is not extracted from markup.
             texts.body.insert(0, email.displayed_text.clone());
         }
         texts.from.extend(email.from.iter().flat_map(|address| address_spellings(&fold_name(address))));
+        texts
+    }
+
+    /// Also has flowed text as it was wrapped. A sender may declare flowed text, and still leave a space at the end
+    /// of a real line.
+    pub(super) fn all(email: &Email) -> Self {
+        let mut texts = Self::as_displayed(email);
+        if email.unwrapped_body.is_some() {
+            texts.body.push(email.wrapped_body());
+        }
         texts
     }
 
