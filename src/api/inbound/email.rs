@@ -93,7 +93,9 @@ impl Translation {
         let attached_text = without_tokens(&email.attached_text);
         let displayed_text = without_tokens(&email.displayed_text);
         let unwrapped_body = email.unwrapped_body.as_deref().map(without_tokens);
-        let redacted = Email { text, displayed_text, attached_text, unwrapped_body, ..email.clone() };
+        let visible_texts = email.visible_texts.iter().map(|text| without_tokens(text)).collect();
+        let redacted =
+            Email { text, displayed_text, visible_texts, attached_text, unwrapped_body, ..email.clone() };
         let in_loop = redacted.in_loop(own_domain);
         let mut events = Vec::new();
         let mut targets = Vec::new();

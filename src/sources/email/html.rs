@@ -54,6 +54,51 @@ pub(super) fn to_text(html: &str) -> String {
     html_to_text(&html).lines().map(str::trim).filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n")
 }
 
+/// Like [`to_text`], but leaves out hidden elements, such as an inbox preview.
+pub(super) fn to_visible_text(html: &str) -> String {
+    to_text(&without_hidden_elements(html))
+}
+
+/// Like [`to_visible_text`], but also keeps a table row on one line if its cells hold paragraphs.
+pub(super) fn to_displayed_text(html: &str) -> String {
+    static BLOCK_AT_CELL_EDGE: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"(?i)(<t[dh]\b[^<>]*>)(?:\s*<(?:p|div)\b[^<>]*>)+|(?:</(?:p|div)>\s*)+(</t[dh]>)")
+            .expect("a valid pattern")
+    });
+    to_text(&BLOCK_AT_CELL_EDGE.replace_all(&without_hidden_elements(html), "$1$2"))
+}
+
+/// Removes the elements with `display: none`. One that is never closed stays, with everything after it.
+fn without_hidden_elements(html: &str) -> String {
+    static HIDDEN_TAG: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"(?i)<(div|span|p|table|tr|td)\s[^<>]*\bdisplay\s*:\s*none[^<>]*>")
+            .expect("a valid pattern")
+    });
+    let mut visible = String::new();
+    let mut rest = html;
+    while let Some(tag) = HIDDEN_TAG.captures(rest)
+        && let Some(after) = after_closing_tag(&tag[1], &rest[tag.get_match().end()..])
+    {
+        visible.push_str(&rest[..tag.get_match().start()]);
+        rest = after;
+    }
+    visible + rest
+}
+
+/// Returns what follows the element `name`, whose content begins at the start of `html`.
+fn after_closing_tag<'a>(name: &str, html: &'a str) -> Option<&'a str> {
+    static TAG: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r"(?i)<(/?)([a-z]+)(?:\s[^<>]*)?>").expect("a valid pattern"));
+    let mut depth = 1;
+    for tag in TAG.captures_iter(html).filter(|tag| tag[2].eq_ignore_ascii_case(name)) {
+        depth += if tag[1].is_empty() { 1 } else { -1 };
+        if depth == 0 {
+            return Some(&html[tag.get_match().end()..]);
+        }
+    }
+    None
+}
+
 /// Turns line breaks into `<br>`, except for those inside a tag.
 fn keep_line_breaks(html: &str) -> String {
     static TAG_OR_BREAK: LazyLock<Regex> =

@@ -3,6 +3,7 @@
 
 mod author;
 mod collector;
+mod flowed;
 mod headers;
 mod html;
 mod parse;
@@ -37,8 +38,10 @@ pub struct Email {
     pub to: Vec<String>,
     pub subject: String,
     pub text: String,
-    /// The HTML version of the body, converted to text, if that differs from `text`.
+    /// The HTML of this email and the attached ones, as a mail client shows it, where that differs from the text.
     pub displayed_text: String,
+    /// The versions of the body that a reader may see on opening the email: without hidden HTML and attached emails.
+    pub visible_texts: Vec<String>,
     /// The subjects and bodies of attached emails. This text is included in alerts, but is ignored in replies.
     pub attached_text: String,
     /// `text` and `attached_text` with their wrapped lines joined, if either is `format=flowed`.

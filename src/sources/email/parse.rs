@@ -11,6 +11,7 @@ use pd_base::encoding;
 use pd_domain::event::{NAME_CHARS_MAX, SUMMARY_CHARS_MAX, ellipsis};
 use regex::bytes::Regex;
 
+use super::flowed::Flowed;
 use super::{Author, Collector, Email, headers, html};
 
 /// Maximum number of addresses per header, and of text parts and attachments per email.
@@ -18,10 +19,14 @@ const LISTED_MAX: usize = 50;
 /// Maximum depth to which attached emails are parsed.
 const ATTACHED_DEPTH_MAX: usize = 3;
 
+/// One of the conversions in [`html`].
+type RenderHtml = fn(&str) -> String;
+
 #[derive(Default)]
 struct Content {
     text: String,
     displayed_text: String,
+    visible_texts: Vec<String>,
     unwrapped_body: Option<String>,
     /// The file name and media type of each attachment.
     attachments: Vec<String>,
@@ -47,7 +52,7 @@ impl Email {
         // Some devices use their local character encoding even in headers.
         let head = encoding::decode(&repaired[..head_bytes], None).text;
         let Some(head) = MessageParser::new().parse_headers(head.as_bytes()) else { return all_text() };
-        let Content { text, displayed_text, unwrapped_body, attachments, attached_emails } =
+        let Content { text, displayed_text, visible_texts, unwrapped_body, attachments, attached_emails } =
             content(&repaired);
         let delivered = ["X-Original-To", "Envelope-To", "Delivered-To"].map(|name| header(&head, name));
         let references = [head.references(), head.in_reply_to()].into_iter().flatten();
@@ -65,6 +70,7 @@ impl Email {
             subject: subject(&head),
             text,
             displayed_text,
+            visible_texts,
             attached_text: String::new(),
             unwrapped_body,
             attachments,
@@ -137,22 +143,33 @@ fn content(raw: &[u8]) -> Content {
         return Content::default();
     };
     let message = parsed.root();
-    let html_version =
-        joined_text(message.parts().filter(is_xhtml_body)).or_else(|| joined_text(message.html_body()));
+    let html_version = |render: RenderHtml| {
+        joined_text(message.parts().filter(is_xhtml_body), render)
+            .or_else(|| joined_text(message.html_body(), render))
+    };
     // If neither body has any text, the text may be in a part that is marked as an attachment.
-    let text = joined_text(message.text_body())
-        .or_else(|| html_version.clone())
-        .or_else(|| joined_text(message.parts()))
-        .unwrap_or_default();
-    let unwrapped_body = message.text_body().find_map(|part| unflowed(part, &text));
-    let written = unwrapped_body.as_ref().unwrap_or(&text);
-    let displayed_text = html_version
+    let main_version = |render: RenderHtml| {
+        joined_text(message.text_body(), render)
+            .or_else(|| html_version(render))
+            .or_else(|| joined_text(message.parts(), render))
+            .unwrap_or_default()
+    };
+    let flowed = message.text_body().find_map(Flowed::of);
+    let unwrapped = |text: &str| flowed.map_or_else(|| text.to_owned(), |flowed| flowed.join_lines(text));
+    let text = main_version(html::to_text);
+    let unwrapped_body = flowed.map(|flowed| flowed.join_lines(&text));
+    let visible_text = unwrapped(&main_version(html::to_visible_text));
+    let displayed_text = html_version(html::to_displayed_text)
         .filter(|displayed_text| *displayed_text != text)
-        .or_else(|| html::has_markup(written).then(|| as_seen(&html::to_text(written))))
+        .or_else(|| html::has_markup(&text).then(|| as_seen(&html::to_displayed_text(&unwrapped(&text)))))
         .unwrap_or_default();
     let attached = message.parts().filter(is_file);
     Content {
         text,
+        visible_texts: [visible_text, displayed_text.clone()]
+            .into_iter()
+            .filter(|text| !text.is_empty())
+            .collect(),
         displayed_text,
         unwrapped_body,
         attachments: attached.take(LISTED_MAX).map(attachment).collect(),
@@ -161,19 +178,10 @@ fn content(raw: &[u8]) -> Content {
 }
 
 /// Returns the text of the text parts, or `None` if there is none.
-fn joined_text<'m>(parts: impl Iterator<Item = MessagePart<'m>>) -> Option<String> {
-    let texts: Vec<_> =
-        parts.filter(|part| part.is_text() || is_xhtml_body(part)).take(LISTED_MAX).map(text).collect();
+fn joined_text<'m>(parts: impl Iterator<Item = MessagePart<'m>>, render: RenderHtml) -> Option<String> {
+    let text_parts = parts.filter(|part| part.is_text() || is_xhtml_body(part)).take(LISTED_MAX);
+    let texts: Vec<_> = text_parts.map(|part| text(part, render)).collect();
     Some(texts.join("\n").trim().to_owned()).filter(|joined| !joined.is_empty())
-}
-
-/// Joins the lines that the sender has wrapped, if the part is `format=flowed` (RFC 3676).
-fn unflowed(part: MessagePart<'_>, text: &str) -> Option<String> {
-    let content_type = part.content_type()?;
-    let has = |name, value: &str| {
-        content_type.attribute(name).is_some_and(|found| found.eq_ignore_ascii_case(value))
-    };
-    has("format", "flowed").then(|| text.replace(" \n", if has("delsp", "yes") { "" } else { " " }))
 }
 
 fn is_xhtml_body(part: &MessagePart<'_>) -> bool {
@@ -220,7 +228,7 @@ fn body(part: MessagePart<'_>) -> Cow<'_, [u8]> {
 }
 
 /// Decodes a text part. The declared charset is only a hint, because it is often wrong.
-fn text(part: MessagePart<'_>) -> String {
+fn text(part: MessagePart<'_>, render: RenderHtml) -> String {
     let bytes = &*body(part);
     let charset =
         part.content_type().and_then(|content_type| content_type.attribute("charset")).map(str::to_lowercase);
@@ -231,7 +239,7 @@ fn text(part: MessagePart<'_>) -> String {
         None => encoding::decode(bytes, charset.as_deref()).text,
     };
     let text = if part.is_content_type("text", "html") || is_xhtml_body(&part) {
-        html::to_text(&text)
+        render(&text)
     } else {
         text.replace("\r\n", "\n").replace('\r', "\n")
     };

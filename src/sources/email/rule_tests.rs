@@ -73,6 +73,55 @@ fn attached_text_appears_once_in_a_flowed_body() {
     assert_eq!(event.details["body"], "See below\n\noriginal\n\ndb1 is down");
 }
 
+fn html(markup: &str) -> String {
+    format!("Content-Type: text/html\n\n{markup}")
+}
+
+#[test]
+fn resolve_that_a_reader_would_not_see_gives_way_to_a_visible_trigger() {
+    let plain = |text: &str| format!("Content-Type: text/plain\n\n{text}");
+    let hidden = r#"<div style="color: red; DISPLAY: none"><div>Host db0</div>State: OK</div>"#;
+    let (problem, recovery) = ("Host db1 State: CRITICAL", "Host db1 State: OK");
+    for (trigger, content, action) in [
+        ("CRITICAL", html(&format!("{hidden}<p>{problem}")), Trigger),
+        ("CRITICAL", with_html(&plain("See HTML"), &format!("{hidden}{problem}")), Trigger),
+        ("CRITICAL", with_attached(&plain(problem), &plain("Host db0 State: OK")), Trigger),
+        ("CRITICAL", with_attached(&with_html(&plain("See HTML"), problem), &plain(recovery)), Trigger),
+        ("CRITICAL", with_attached(&plain(recovery), &plain(problem)), Resolve),
+        ("CRITICAL", with_html(&plain(recovery), "Host db1 is no longer CRITICAL"), Resolve),
+        ("CRITICAL", html(&format!("<p>{recovery}, was CRITICAL</p>{hidden}")), Resolve),
+        ("CRITICAL", with_attached(&plain("Forwarded"), &plain(recovery)), Resolve),
+        ("", with_attached(&plain("Forwarded"), &plain(recovery)), Resolve),
+    ] {
+        let settings = parsers(&[("resolve", "State: OK"), ("trigger", trigger)]);
+        let rules = translator(&format!("email_parsing_fallback = 'discard'\n{settings}")).unwrap();
+        let (event, _) = rules.email(&alert(&content)).unwrap();
+        assert_eq!((event.action, &*event.key), (action, "db1"), "{content}");
+    }
+}
+
+#[test]
+fn table_row_matches_as_one_line_even_if_its_cells_hold_paragraphs() {
+    let content =
+        html("<table><tr><td><p class=a>Host</p></td>\n<td> <div>db1</div> </td><td><p>down</p></td>");
+    for pattern in ["Host db1 down", "^down$"] {
+        let settings = format!("email_parsing_fallback = 'discard'\n{}", parsers(&[("trigger", pattern)]));
+        assert!(translator(&settings).unwrap().email(&alert(&content)).is_ok(), "{pattern}");
+    }
+}
+
+#[test]
+fn flowed_lines_join_only_at_the_same_quote_depth() {
+    for (text, body) in [
+        ("> disk on \n> db1\n> down", "> disk on db1\n> down"),
+        ("> disk on \ndb1", "> disk on \ndb1"),
+        ("mail \n From ups\n  indented", "mail From ups\n  indented"),
+        ("down\n-- \nups", "down\n-- \nups"),
+    ] {
+        assert_eq!(alert(&flowed(text)).body(), body);
+    }
+}
+
 #[test]
 fn value_that_ends_with_its_line_is_found_on_the_last_line() {
     let to_line_end = r#"type = 'between', starts_after = 'Host', ends_before = "\n""#;

@@ -132,22 +132,44 @@ impl Rules {
 
     /// Returns `None` if `texts` give no event, or a resolve that another version of the email contradicts.
     fn certain_event(&self, email: &Email, texts: &Texts) -> Option<NewEvent> {
-        let mut event = self.event_from(email, texts).ok()?;
-        let is_resolve = event.action == EventAction::Resolve;
-        if is_resolve && !self.parser_for(texts)?.test.holds(&Texts::all(email)) {
-            return None;
-        }
-        if self.opening == Some(Opening::UseRules)
-            && is_cut_off(&event.key, email)
-            && let Some(parser) = self.parser_for(texts)
-        {
-            parser.apply(&Texts::as_displayed(email), &mut event).ok()?;
-        }
-        Some(event)
+        let event = self.event_from(email, texts).ok()?;
+        let is_contradicted =
+            event.action == EventAction::Resolve && !self.parser_for(texts)?.test.holds(&Texts::all(email));
+        (!is_contradicted).then_some(event)
     }
 
     fn parser_for(&self, texts: &Texts) -> Option<&Parser> {
         self.parsers.iter().find(|parser| parser.test.holds(texts))
+    }
+
+    fn apply_parser(
+        &self,
+        parser: &Parser,
+        email: &Email,
+        texts: &Texts,
+        event: &mut NewEvent,
+    ) -> Result<(), &'static str> {
+        let (parser, texts) = match self.overriding_trigger(parser, email) {
+            Some(trigger) => (trigger, &Texts::visible(email)),
+            None => (parser, texts),
+        };
+        parser.apply(texts, event)?;
+        if is_cut_off(&event.key, email) {
+            parser.apply(&Texts::as_displayed(email), event)?;
+        }
+        Ok(())
+    }
+
+    /// Returns the trigger parser that the visible body matches, if `parser` resolves only because of hidden or
+    /// attached text. A catch-all parser does not count, so that a forwarded recovery still resolves.
+    fn overriding_trigger(&self, parser: &Parser, email: &Email) -> Option<&Parser> {
+        let visible = Texts::visible(email);
+        if parser.action == ParserAction::Trigger || parser.test.holds(&visible) {
+            return None;
+        }
+        let other = self.parser_for(&visible)?;
+        (other.action == ParserAction::Trigger && !other.test.holds(&Texts::without_body(email)))
+            .then_some(other)
     }
 
     fn event_from(&self, email: &Email, texts: &Texts) -> Result<NewEvent, &'static str> {
@@ -170,7 +192,7 @@ impl Rules {
             None | Some(Opening::OnNewEmail | Opening::OnlyIfNoOpenIncidents) => {}
             Some(Opening::OnNewEmailSubject) => event.key.clone_from(&event.summary),
             Some(Opening::UseRules) => match self.parser_for(texts) {
-                Some(parser) => parser.apply(texts, &mut event)?,
+                Some(parser) => self.apply_parser(parser, email, texts, &mut event)?,
                 None if self.discards => return Err("no parser matches the email"),
                 None => {}
             },

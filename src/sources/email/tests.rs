@@ -383,6 +383,7 @@ fn filters_and_parsers_determine_the_event() {
     for (settings, subject, expected) in [
         (&*example, "PROBLEM: disk on db-1", Some("Trigger disk on db-1 db-1")),
         (&example, "OK: disk on db-1", Some("Resolve disk on db-1")),
+        (&example, "Fwd: PROBLEM: disk on db-1", Some("Trigger disk on db-1 db-1")),
         (&example, "OK:", None),
         (&example, "PROBLEM: Weekly Report", None),
         (&example, "other", Some("Trigger")),

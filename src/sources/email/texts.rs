@@ -44,6 +44,15 @@ impl Texts {
         texts
     }
 
+    /// Has only the text that a reader sees on opening the email.
+    pub(super) fn visible(email: &Email) -> Self {
+        Self { body: email.visible_texts.clone(), ..Self::as_displayed(email) }
+    }
+
+    pub(super) fn without_body(email: &Email) -> Self {
+        Self { body: vec![String::new()], ..Self::as_displayed(email) }
+    }
+
     pub(super) fn of(&self, part: Part) -> &[String] {
         match part {
             Part::Subject => &self.subject,
