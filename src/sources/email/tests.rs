@@ -385,7 +385,9 @@ fn filters_and_parsers_determine_the_event() {
         (&example, "OK: disk on db-1", Some("Resolve disk on db-1")),
         (&example, "Fwd: PROBLEM: disk on db-1", Some("Trigger disk on db-1 db-1")),
         (&example, "OK:", None),
-        (&example, "PROBLEM: Weekly Report", None),
+        (&example, "[EXTERNAL] OK: disk on db-1", Some("Resolve disk on db-1")),
+        (&example, "Weekly Report for db-1", None),
+        (&example, "PROBLEM: weekly report job", Some("Trigger weekly report job")),
         (&example, "other", Some("Trigger")),
         (&strict, "other", None),
         ("email_incident_creation = 'on_new_email_subject'", "disk", Some("Trigger disk")),
@@ -406,7 +408,7 @@ fn filters_and_parsers_determine_the_event() {
         assert_eq!(actual.as_deref().map(str::trim), expected, "{subject}: {settings}");
     }
     assert!(
-        translator(&example.replace("^OK:", "("))
+        translator(&example.replace(r"^(\[\w+\] )?OK:", "("))
             .unwrap_err()
             .starts_with("email_parsers[0]: `(` is not a valid")
     );
