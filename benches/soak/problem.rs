@@ -41,11 +41,8 @@ pub(crate) struct Problem {
     service: usize,
     pub(crate) course: Course,
     progress: Progress,
-    /// The people to whom a provider delivered a page that names the problem, in order.
+    /// The people to whom a provider delivered a page that names the problem or links to it, in order.
     pub(crate) reached: Vec<Person>,
-    /// The bundles with unnamed incidents that arrived before anyone was reached. They do not count as its pages,
-    /// but may explain why it seems to be late.
-    pub(crate) possible_pages: Vec<String>,
     /// Ticks that began without anyone reached, although a provider for the problem's urgency was up.
     pub(crate) unreached_ticks: u32,
     /// Likewise, until the person who responds was reached.
@@ -68,7 +65,6 @@ impl Problem {
             course,
             progress: Progress::AwaitingPage,
             reached: Vec::new(),
-            possible_pages: Vec::new(),
             unreached_ticks: 0,
             unanswered_ticks: 0,
             triggers_accepted: 0,

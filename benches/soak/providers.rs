@@ -29,9 +29,10 @@ impl Message {
         self.headline.contains('#')
     }
 
-    /// Whether this is a bundle that only counts some of its incidents, as in `+2 more`.
-    pub(crate) fn omits_incidents(&self) -> bool {
-        self.text.contains(" more")
+    /// Returns the path of the link, if this is a bundle that only counts some of its incidents, as in `+2 more`.
+    pub(crate) fn link_to_omitted_incidents(&self) -> Option<&str> {
+        let (_, after_count) = self.text.split_once(" more")?;
+        after_count[after_count.find("/a/")?..].split_whitespace().next()
     }
 }
 

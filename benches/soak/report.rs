@@ -58,8 +58,8 @@ pub(crate) fn growth_checks(calendar: Calendar, samples: &[Sample]) -> Vec<Check
         compare("mean disk use without the archive, MiB", DISK_RATIO_MAX, &|third| {
             mebibytes(third.iter().map(|sample| sample.disk.working).sum()) / third.len() as f64
         }),
-        compare("the same with write-ahead logs, MiB", DISK_RATIO_MAX, &|third| {
-            let sizes = third.iter().map(|sample| sample.disk.working + sample.disk.write_ahead);
+        compare("the same with logs and free pages, MiB", DISK_RATIO_MAX, &|third| {
+            let sizes = third.iter().map(|sample| sample.disk.working + sample.disk.overhead);
             mebibytes(sizes.sum()) / third.len() as f64
         }),
         compare("median startup time, ms", STARTUP_RATIO_MAX, &|third| {

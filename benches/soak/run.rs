@@ -179,15 +179,13 @@ impl Run {
         messages.retain(Message::is_page);
         for message in &messages {
             let Some(person) = self.team.person_at(&message.address) else { continue };
-            for number in problem::named_in(&message.text) {
+            let linked_page = message.link_to_omitted_incidents().map(|path| self.server.open_link(path));
+            for number in
+                [&message.text].into_iter().chain(&linked_page).flat_map(|text| problem::named_in(text))
+            {
                 let reached = &mut self.problems[number].reached;
                 if !reached.contains(&person) {
                     reached.push(person);
-                }
-            }
-            if message.omits_incidents() {
-                for problem in self.problems.iter_mut().filter(|problem| problem.reached.is_empty()) {
-                    problem.possible_pages.push(format!("to {}: {}", message.address, message.text));
                 }
             }
         }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use pd_base::clock::{Clock as _, SystemClock};
 use pd_base::time::Timestamp;
 use pd_kit::rig::Rig;
+use pd_kit::rig::http::Connection;
 use pd_kit::rig::system::runnable_threads;
 use serde_json::Value;
 
@@ -62,6 +63,14 @@ impl Server {
 
     pub(crate) fn disk_use(&self) -> DiskUse {
         self.store.disk_use(self.rig.data())
+    }
+
+    /// Returns the web page behind a link in a notification.
+    pub(crate) fn open_link(&self, path: &str) -> String {
+        let response =
+            Connection::open(&self.rig.context().address).unwrap().request("GET", path, "", None).unwrap();
+        assert_eq!(response.status, 200, "{path}: {response}");
+        String::from_utf8(response.body).unwrap()
     }
 
     /// Moves the wall clock by a tick, and the monotonic clock by a single step.

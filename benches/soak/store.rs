@@ -7,6 +7,7 @@ use futures_util::TryStreamExt as _;
 use pd_kit::cluster::{Cluster, Datacenter, Speed};
 use pd_kit::postgres;
 use pd_kit::rig::Rig;
+use rusqlite::{Connection, OpenFlags};
 use scylla::client::session_builder::SessionBuilder;
 use scylla::value::{CqlValue, Row};
 
@@ -31,19 +32,18 @@ pub(crate) enum Store {
 pub(crate) struct DiskUse {
     pub(crate) working: u64,
     pub(crate) archive: u64,
-    /// SQLite's write-ahead logs, which are large enough to hide slow growth of the rest.
-    pub(crate) write_ahead: u64,
+    /// SQLite's write-ahead logs and free pages. They are large enough to hide slow growth of the rest, or to mimic it.
+    pub(crate) overhead: u64,
 }
 
 impl DiskUse {
-    /// Adds a file or a table, whose name shows whether it belongs to the archive.
-    fn add(&mut self, name: &str, bytes: u64) {
+    /// Adds a file or a table, whose name shows whether it belongs to the archive. `overhead` is part of `bytes`.
+    fn add(&mut self, name: &str, bytes: u64, overhead: u64) {
         if name.contains("archive") || name.starts_with("kept_events") {
             self.archive += bytes;
-        } else if name.ends_with("-wal") {
-            self.write_ahead += bytes;
         } else {
-            self.working += bytes;
+            self.working += bytes - overhead;
+            self.overhead += overhead;
         }
     }
 }
@@ -101,9 +101,24 @@ fn add_files(used: &mut DiskUse, directory: &Path) {
         if metadata.is_dir() {
             add_files(used, &entry.path());
         } else {
-            used.add(&entry.file_name().to_string_lossy(), metadata.len());
+            let name = entry.file_name().to_string_lossy().into_owned();
+            let (bytes, overhead) = match name.rsplit_once('.') {
+                Some((_, "db")) => sqlite_size(&entry.path()),
+                Some((_, "db-wal")) => (metadata.len(), metadata.len()),
+                _ => (metadata.len(), 0),
+            };
+            used.add(&name, bytes, overhead);
         }
     }
+}
+
+/// Returns the size of a database and of its free pages. The file only has that size after the next checkpoint.
+fn sqlite_size(path: &Path) -> (u64, u64) {
+    let database = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY).unwrap();
+    let query = "SELECT page_count * page_size, freelist_count * page_size \
+                 FROM pragma_page_count, pragma_freelist_count, pragma_page_size";
+    let (bytes, free): (i64, i64) = database.query_row(query, [], |row| row.try_into()).unwrap();
+    (bytes.unsigned_abs(), free.unsigned_abs())
 }
 
 fn add_postgres_tables(used: &mut DiskUse, server: &postgres::Server, schema: &str) {
@@ -114,7 +129,7 @@ fn add_postgres_tables(used: &mut DiskUse, server: &postgres::Server, schema: &s
     ));
     for line in sizes.lines() {
         let (table, bytes) = line.split_once('|').unwrap();
-        used.add(table, bytes.parse().unwrap());
+        used.add(table, bytes.parse().unwrap(), 0);
     }
 }
 
@@ -128,7 +143,7 @@ async fn add_cassandra_rows(used: &mut DiskUse, cluster: &Cluster, keyspace: &st
         let mut rows = pages.rows_stream::<Row>().unwrap();
         while let Some(row) = rows.try_next().await.unwrap() {
             let bytes: usize = row.columns.iter().flatten().map(value_bytes).sum();
-            used.add(table, bytes as u64);
+            used.add(table, bytes as u64, 0);
         }
     }
 }
