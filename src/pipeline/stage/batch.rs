@@ -162,7 +162,7 @@ impl<S: Stage> Loop<S> {
         // With a limit of one, nothing overtakes. This guarantees that splitting a failing batch terminates.
         let mut batch = self.sources.take_overtaking(if may_overtake { limit / 2 } else { 0 });
         self.batching.throttle.observe(batch.overtaking_candidates, now);
-        self.sources.take_in_order(&mut batch, self.batching.throttle.limit(limit, now));
+        self.sources.take_in_order(&mut batch, limit, self.batching.throttle.limit(limit, now));
         batch
     }
 

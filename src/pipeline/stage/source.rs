@@ -253,13 +253,19 @@ impl<S: Stage> Sources<S> {
 
     /// Completes a batch with up to `max` inputs, taking those from priority sources first and the rest in order of
     /// acceptance. The order within each source is preserved.
-    pub(super) fn take_in_order(&mut self, batch: &mut Batch<S::Input>, max: usize) {
+    ///
+    /// Only priority sources may fill the batch beyond `throttled_max`. They all go ahead of new events, so small
+    /// batches would make those events wait longer.
+    pub(super) fn take_in_order(&mut self, batch: &mut Batch<S::Input>, max: usize, throttled_max: usize) {
         while batch.inputs.len() < batch.overtaking + max {
             let heads = self.sources.iter().enumerate().filter_map(|(at, source)| {
                 let item = source.waiting.get(batch.passed[at])?;
                 Some((!source.goes_first, item.accepted_at, at))
             });
             let Some((_, _, at)) = heads.min() else { break };
+            if !self.sources[at].goes_first && batch.inputs.len() >= batch.overtaking + throttled_max {
+                break;
+            }
             batch.take_from(&mut self.sources[at], batch.passed[at]);
             batch.passed[at] += 1;
         }

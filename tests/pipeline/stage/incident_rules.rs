@@ -12,13 +12,14 @@ use pd_domain::decide::input::Input;
 use pd_domain::event::EventAddress;
 use pd_domain::event::routing_key::RoutingKey;
 use pd_domain::id::IdKey;
+use pd_domain::notify;
 use pd_domain::service::heartbeat::{HeartbeatChange, NewHeartbeat, Ping, PingKind};
-use pd_domain::user::Role;
+use pd_domain::user::{Channel, Role};
 use pd_kit::memory::journal::{Fault, NoFaults, Op, OpKind, SeededFaults};
 use pd_pipeline::incidents::Incidents;
 use pd_pipeline::intake_journal::{self, Head, IntakeRegistration};
 use pd_pipeline::keyring::Keyring;
-use pd_pipeline::stage::{NoCrashMarker, PeerSettings, Settings, WakeReason, Wakeup};
+use pd_pipeline::stage::{Body, FORMAT, NoCrashMarker, PeerSettings, Settings, WakeReason, Wakeup};
 use pd_store::journal::JournalName;
 use uuid::Uuid;
 
@@ -253,6 +254,56 @@ async fn low_volume_routing_key_bypasses_full_backlog() {
     fixture.wait_until("both incidents are open", || running.state().incidents.len() == 2).await;
     let flood_events = running.state().incidents.values().next().unwrap().alerts[0].events;
     assert!(flood_events < 1000, "the trigger waited for {flood_events} events");
+    running.kill().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn delivery_reports_are_not_throttled_like_a_flood() {
+    const REPORTS: usize = 8 * 1024;
+    const APPEND_TIME: Duration = Duration::from_secs(1);
+    let fixture = Fixture::new(1, NoFaults);
+    let busy = RoutingKey::from_random([7; 16]);
+    let quiet = RoutingKey::from_random([8; 16]);
+    create_two_keys(&fixture, busy, quiet).await;
+    let intake = Uuid::from_u128(1);
+    open_intake(&fixture, intake).await;
+    let earlier = run(&fixture, 1).await;
+    let keys: Vec<_> = (0..REPORTS).map(|number| format!("earlier {number}")).collect();
+    for keys in keys.chunks(512) {
+        trigger(&fixture, intake, busy, keys).await;
+    }
+    fixture.wait_until("the earlier incidents are open", || earlier.state().incidents.len() == REPORTS).await;
+    let state = earlier.state();
+    earlier.stop().await;
+
+    let user = *state.users.keys().next().unwrap();
+    let numbers: Vec<_> = state.incidents.keys().copied().collect();
+    for numbers in numbers.chunks(512) {
+        let at = fixture.clock.now();
+        let failure = |&number| notify::Fact::AttemptFailed {
+            number,
+            user,
+            channel: Channel::Email,
+            reason: "451".into(),
+            at,
+        };
+        let body =
+            Body { cursors: Vec::new(), dropped: Vec::new(), facts: numbers.iter().map(failure).collect() };
+        fixture.append_entry(&JournalName::notify(), FORMAT, body.encode()).await;
+    }
+    // The quiet key overtakes the reports, which turns the throttle on. The busy key has too many events for that.
+    trigger(&fixture, intake, quiet, &["quiet".to_owned()]).await;
+    trigger(&fixture, intake, busy, &vec!["new".to_owned(); 64]).await;
+
+    fixture.set_faults(|op: &Op| match op.kind {
+        OpKind::Append => Fault::Stall(APPEND_TIME),
+        _ => Fault::None,
+    });
+    let started_at = fixture.clock.now();
+    let running = run(&fixture, 1).await;
+    fixture.wait_until("the new incidents are open", || running.state().incidents.len() == REPORTS + 2).await;
+    let waited = fixture.clock.now().since(started_at);
+    assert!(waited < 8 * APPEND_TIME, "the trigger waited for {waited:?}");
     running.kill().await;
 }
 
