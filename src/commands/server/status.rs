@@ -157,12 +157,21 @@ fn incident_and_stage_lines(status: &Status, verbose: bool) -> String {
     let mut lines = format!(
         "incidents: {triggered} triggered{unreached}, {acknowledged} acknowledged, {held}{resolved} resolved recently, {opened} in total\n"
     );
+    let has_store_error = process.stores.iter().any(|store| store.error.is_some());
+    // Without its store, a server cannot see the work that other servers have left there.
+    let is_backlog_unknown = has_store_error && !process.health.ready && !has_local_state;
     for stage in &process.stages {
+        let looks_idle = stage.stopped.is_none() && stage.oldest_undone_seconds <= 0.0;
+        let progress = if looks_idle && is_backlog_unknown {
+            "unknown while the store is unavailable".to_owned()
+        } else {
+            stage_progress(stage)
+        };
         if verbose {
-            lines += &format!("{}\n", stage_line(stage));
+            lines += &format!("{}\n", stage_line(stage, &progress));
         } else if stage.name != "archive" || stage.stopped.is_some() {
             // Archiving runs in the background, so its backlog delays no page.
-            lines += &format!("{}: {}\n", stage_label(stage), stage_progress(stage));
+            lines += &format!("{}: {progress}\n", stage_label(stage));
         }
     }
     lines
@@ -279,9 +288,8 @@ fn stage_progress(stage: &Stage) -> String {
     }
 }
 
-fn stage_line(stage: &Stage) -> String {
+fn stage_line(stage: &Stage, progress: &str) -> String {
     let name = escape(&stage.name);
-    let progress = stage_progress(stage);
     if stage.stopped.is_some() {
         return format!("stage {name}: {progress}");
     }
@@ -303,5 +311,16 @@ mod tests {
         );
         status.process.stages[0].position = 1;
         assert!(incident_and_stage_lines(&status, false).starts_with("incidents: 0 triggered"));
+    }
+
+    #[test]
+    fn processing_is_not_reported_as_up_to_date_without_the_store() {
+        let mut status = Status::default();
+        status.process.stages.push(Stage { name: "incidents".to_owned(), position: 1, ..Stage::default() });
+        status.process.stores.push(Store::default());
+        assert!(incident_and_stage_lines(&status, false).ends_with("event processing: up to date\n"));
+        status.process.stores[0].error = Some("connection refused".to_owned());
+        let lines = incident_and_stage_lines(&status, false);
+        assert!(lines.ends_with("event processing: unknown while the store is unavailable\n"), "{lines}");
     }
 }
