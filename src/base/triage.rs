@@ -56,6 +56,13 @@ pub struct Rank {
     number: Reverse<u64>,
 }
 
+impl Rank {
+    /// Returns a key that is equal for incidents that differ only in age.
+    pub fn ignoring_age(self) -> Self {
+        Self { number: Reverse(0), ..self }
+    }
+}
+
 impl Triage {
     /// Returns the sort key, which orders incidents by priority, urgency, severity, phase and then age, newest
     /// first. Held incidents sort after other open incidents. Resolved incidents come last and are ordered only by

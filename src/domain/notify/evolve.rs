@@ -21,8 +21,9 @@ use crate::notify::legacy::{self, QueueRules};
 use crate::user::Channel;
 
 pub fn evolve(state: &mut State, fact: &Fact) {
+    let rules = QueueRules::of(state);
     match fact {
-        Fact::PagePlanned(paged) => page_planned(state, paged),
+        Fact::PagePlanned(paged) => page_planned(state, rules, paged),
         Fact::PagesTransferred(pages) => transfer::apply(state, pages),
         Fact::NotificationPlanned { id, due, contact, may_repeat } => {
             let Some(page) = state.pages.get_mut(&id.page()).map(Arc::make_mut) else { return };
@@ -50,7 +51,7 @@ pub fn evolve(state: &mut State, fact: &Fact) {
                 let Some(message) = remove(state, *id) else { continue };
                 let queue = message.queue_id();
                 let rank = state.rank(*id);
-                message_ended(state, queue, *id, false);
+                message_ended(state, *id, &message, false);
                 message_failed(state, queue, rank);
                 state.counts.postponed += 1;
                 let attempts = message.attempts - u32::from(!tried && message.attempts > 0);
@@ -64,13 +65,13 @@ pub fn evolve(state: &mut State, fact: &Fact) {
         }
         Fact::NotificationEnded { id, outcome, at, .. } => {
             end_awaited_reports(state, *at);
-            end_notification(state, *id, outcome, *at);
+            end_notification(state, rules, *id, outcome, *at);
         }
         Fact::DeliveryFailed { page, receipt } => delivery_failed(state, *page, receipt),
         Fact::NotificationsCancelled { ids, .. } => {
             for id in ids {
                 if let Some(message) = remove(state, *id) {
-                    message_ended(state, message.queue_id(), *id, false);
+                    message_ended(state, *id, &message, false);
                     state.counts.cancelled += 1;
                     close(state, *id, &message);
                 }
@@ -104,9 +105,8 @@ fn plan_check(state: &mut State, id: PageId, due: Option<Timestamp>) {
     state.page_checks.extend(due.map(|due| (due, id)));
 }
 
-fn page_planned(state: &mut State, paged: &UserPaged) {
+fn page_planned(state: &mut State, rules: QueueRules, paged: &UserPaged) {
     end_awaited_reports(state, paged.at);
-    let rules = QueueRules::of(state);
     // In formats without ranks, any page can count as its service's first page, even a reminder.
     let counts = !rules.has_ranks || Rank::of(paged.purpose, paged.urgency) == Rank::Urgent;
     let previous = if counts { record_source(state, paged) } else { None };
@@ -169,7 +169,7 @@ fn is_sent_alone(
     if rules.limits_first_posts && spec.threads && paged.purpose == Purpose::Post {
         return is_first && !is_in_storm(state, paged);
     }
-    let is_free = !spec.rings && !state.is_limited((channel, id), paged.at);
+    let is_free = !spec.rings && !state.limits_first_pages((channel, id), paged.at);
     !paged.purpose.is_about_incident() || (is_first && is_free)
 }
 
@@ -194,7 +194,7 @@ fn skips_queue(state: &State, paged: &UserPaged, step: &PageStep) -> bool {
 /// substitutes for, such a notification bypasses bundling.
 fn stands_in_for_first(state: &State, id: NotificationId, message: &Notification, due: Timestamp) -> bool {
     let spec = message.contact.channel.spec();
-    let is_free = spec.bundles && !spec.rings && !state.is_limited(message.queue_id(), due);
+    let is_free = spec.bundles && !spec.rings && !state.limits_first_pages(message.queue_id(), due);
     let mut others = state.pages.get(&id.page()).into_iter().flat_map(|page| page.open_ids(id.page()));
     QueueRules::of(state).has_ranks
         && is_free
@@ -222,6 +222,19 @@ fn record_source(state: &mut State, paged: &UserPaged) -> Option<Timestamp> {
     }
     state.last_paged_order.insert((paged.at, key.0, key.1));
     before
+}
+
+/// Makes the source's next page a first page again, if `failed` was the last chance of its latest page. Otherwise,
+/// the page that follows a short provider outage could wait for another service's bundle.
+fn forget_source_if_page_failed(state: &mut State, failed: NotificationId) {
+    let Some(page) = state.pages.get(&failed.page()) else { return };
+    let key = (page.source, page.recipient);
+    let has_failed = !page.reached && page.open == [failed.n()];
+    let is_latest = page.is_urgent() && state.last_paged.get(&key) == Some(&page.at);
+    if has_failed && is_latest {
+        state.last_paged_order.remove(&(page.at, page.source, page.recipient));
+        state.last_paged.remove(&key);
+    }
 }
 
 pub(super) fn message(contact: &PageContact, due: Timestamp, may_repeat: bool, alone: bool) -> Notification {
@@ -253,7 +266,13 @@ fn shorten_claim(state: &mut State, id: NotificationId, deadline: Timestamp) {
     insert(state, id, message);
 }
 
-fn end_notification(state: &mut State, id: NotificationId, outcome: &NotifyOutcome, at: Timestamp) {
+fn end_notification(
+    state: &mut State,
+    rules: QueueRules,
+    id: NotificationId,
+    outcome: &NotifyOutcome,
+    at: Timestamp,
+) {
     let Some(message) = remove(state, id) else { return };
     let count = match outcome {
         NotifyOutcome::Sent { .. } => &mut state.counts.sent,
@@ -264,9 +283,12 @@ fn end_notification(state: &mut State, id: NotificationId, outcome: &NotifyOutco
     let is_failed = matches!(outcome, NotifyOutcome::Failed { .. } | NotifyOutcome::Undelivered { .. });
     let queue = message.queue_id();
     let rank = state.rank(id);
-    message_ended(state, queue, id, !is_failed);
+    message_ended(state, id, &message, !is_failed);
     if is_failed {
         message_failed(state, queue, rank);
+        if rules.counts_first_pages {
+            forget_source_if_page_failed(state, id);
+        }
     }
     transfer::remember_if_sent(state, id, &message, outcome, at);
     record_outcome(state, id, &message, outcome, at);

@@ -36,6 +36,9 @@ pub(crate) struct QueueRules {
     pub(crate) prefers_quiet_sources: bool,
     /// Whether a storm across many services is bundled in team channels with threads.
     pub(crate) limits_first_posts: bool,
+    /// Whether only other first pages can use up the hourly limit for a service's first page, and a page that failed
+    /// does not count as one.
+    pub(crate) counts_first_pages: bool,
     /// The bundling window after a phone call.
     pub(crate) call_window: Duration,
 }
@@ -49,6 +52,7 @@ impl QueueRules {
                 awaits_delivery_reports: true,
                 prefers_quiet_sources: state.format >= QUIET_SOURCES,
                 limits_first_posts: state.has_format_8(),
+                counts_first_pages: state.has_format_8(),
                 call_window: CALL_WINDOW,
             }
         } else {
@@ -58,6 +62,7 @@ impl QueueRules {
                 awaits_delivery_reports: false,
                 prefers_quiet_sources: false,
                 limits_first_posts: false,
+                counts_first_pages: false,
                 call_window: BUNDLE_WINDOW,
             }
         }

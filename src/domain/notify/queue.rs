@@ -73,9 +73,17 @@ pub struct Hour {
     /// Messages that are being sent, each identified by its first notification.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sending: Vec<NotificationId>,
+    /// How many of the messages in `sent` and `sending` are a service's first page. `None` before format 8, which
+    /// does not count them separately.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_pages: Option<u32>,
 }
 
 impl Hour {
+    fn starting_at(start: Timestamp) -> Self {
+        Self { end: start.plus(HOUR), sent: 0, sending: Vec::new(), first_pages: None }
+    }
+
     fn has_reached(&self, max: u32) -> bool {
         u32::try_from(self.sending.len()).unwrap_or(u32::MAX).saturating_add(self.sent) >= max
     }
@@ -99,6 +107,14 @@ impl ContactQueue {
     pub(super) fn is_limited(&self, channel: Channel, now: Timestamp) -> bool {
         let hour = self.hour.as_ref().filter(|hour| hour.end > now);
         hour.zip(channel.spec().hourly_max).is_some_and(|(hour, max)| hour.has_reached(max))
+    }
+
+    /// Whether the hourly limit also applies to a service's first page. Bundles do not count here, or a flood from
+    /// one service would delay the pages of all others.
+    pub(super) fn limits_first_pages(&self, channel: Channel, now: Timestamp) -> bool {
+        let first_pages = self.hour.as_ref().and_then(|hour| hour.first_pages);
+        let has_room = first_pages.zip(channel.spec().hourly_max).is_some_and(|(count, max)| count < max);
+        self.is_limited(channel, now) && !has_room
     }
 
     /// Whether the urgent bundling window ends further in the future than any window can last. If so, the clock was
@@ -182,12 +198,20 @@ pub(super) fn message_claimed(state: &mut State, ids: &[NotificationId], at: Tim
     }
     let rules = QueueRules::of(state);
     let window = if spec.rings { rules.call_window } else { BUNDLE_WINDOW };
+    let first = ids.first().and_then(|id| state.notifications.get(id));
+    let is_first_page = first.is_some_and(|message| is_first_page(message, rank));
     let hour_end = ids
         .first()
         .filter(|_| rules.has_hourly_limits)
-        .and_then(|message_id| count_message(state, queue, *message_id, at));
+        .and_then(|message_id| count_message(state, rules, queue, *message_id, is_first_page, at));
+    let limits_first_pages = state.limits_first_pages(queue, at);
+    if limits_first_pages {
+        bundle_first_pages(state, queue);
+    }
     for held in held_back(state, rank) {
-        match hour_end {
+        // A first page takes no other urgent pages with it, so it must not restart their wait.
+        let keeps_window = *held == Rank::Urgent && is_first_page && !limits_first_pages;
+        match hour_end.filter(|_| !keeps_window) {
             None => start_window(state, queue, *held, at.plus(window)),
             Some(hour_end) => {
                 let end = match held {
@@ -201,6 +225,11 @@ pub(super) fn message_claimed(state: &mut State, ids: &[NotificationId], at: Tim
     }
 }
 
+/// Whether a notification on a channel that bundles is a service's first page.
+fn is_first_page(message: &Notification, rank: Rank) -> bool {
+    message.alone && rank == Rank::Urgent
+}
+
 /// Returns the ranks that a message of this rank delays: its own rank and any less urgent one.
 fn held_back(state: &State, rank: Rank) -> &'static [Rank] {
     match rank {
@@ -210,43 +239,54 @@ fn held_back(state: &State, rank: Rank) -> &'static [Rank] {
 }
 
 /// Counts a claimed message toward the hourly limit. If the message reaches the limit, returns the end of the hour.
-/// In that case, urgent notifications that would have been sent unbundled are also moved to the bundled queue.
 fn count_message(
     state: &mut State,
+    rules: QueueRules,
     id: ContactQueueId,
     message_id: NotificationId,
+    is_first_page: bool,
     at: Timestamp,
 ) -> Option<Timestamp> {
     let max = id.0.spec().hourly_max?;
     let known = state.queues.get(&id).and_then(|queue| queue.hour.clone());
-    let mut hour = known.unwrap_or_else(|| Hour { end: at.plus(HOUR), sent: 0, sending: Vec::new() });
+    let mut hour = known.unwrap_or_else(|| Hour::starting_at(at));
     hour.sending.push(message_id);
+    if rules.counts_first_pages {
+        hour.first_pages = Some(hour.first_pages.unwrap_or(0) + u32::from(is_first_page));
+    }
     let end = hour.has_reached(max).then_some(hour.end);
     set_hour(state, id, hour);
-    if end.is_some() {
-        let queue = state.queues.get(&id).into_iter();
-        let alone: Vec<_> = queue.flat_map(|queue| queue.urgent.alone.iter()).map(|(_, id)| *id).collect();
-        for id in alone {
-            if let Some(message) = remove(state, id) {
-                insert(state, id, Notification { alone: false, ..message });
-            }
+    end
+}
+
+/// Moves the urgent notifications that would have been sent unbundled to the bundled queue.
+fn bundle_first_pages(state: &mut State, id: ContactQueueId) {
+    let queue = state.queues.get(&id).into_iter();
+    let alone: Vec<_> = queue.flat_map(|queue| queue.urgent.alone.iter()).map(|(_, id)| *id).collect();
+    for id in alone {
+        if let Some(message) = remove(state, id) {
+            insert(state, id, Notification { alone: false, ..message });
         }
     }
-    end
 }
 
 /// Updates the hourly count once a message's outcome is known. The message counts toward the limit only if it may
 /// have arrived. Does nothing unless `message_id` identifies a message that is being sent.
 pub(super) fn message_ended(
     state: &mut State,
-    id: ContactQueueId,
     message_id: NotificationId,
+    message: &Notification,
     arrived: bool,
 ) {
+    let id = message.queue_id();
     let known = state.queues.get(&id).and_then(|queue| queue.hour.clone());
     if let Some(mut hour) = known.filter(|hour| hour.sending.contains(&message_id)) {
         hour.sending.retain(|known| *known != message_id);
-        hour.sent += u32::from(arrived);
+        if arrived {
+            hour.sent += 1;
+        } else if is_first_page(message, state.rank(message_id)) {
+            hour.first_pages = hour.first_pages.map(|count| count.saturating_sub(1));
+        }
         set_hour(state, id, hour);
     }
 }

@@ -3,17 +3,20 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use imbl::OrdSet;
 use pd_base::time::Timestamp;
 
+use super::queue::ContactQueueId;
 use super::state::State;
 use crate::incident::{Incident, LogEntryKind, NotifyOutcome};
+use crate::notification::id::NotificationId;
 use crate::notification::recipient::Recipient;
 use crate::state::State as IncidentsState;
 use crate::user::Channel;
 use crate::user::channel::Provider;
 
-/// Notifications that are due but blocked, because too many notifications to their contact method are already in
-/// flight.
+/// Notifications that are due but blocked, because their contact method has too many in flight or has reached its
+/// hourly limit.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ReceiverBacklog {
     pub recipient: Recipient,
@@ -40,20 +43,31 @@ impl State {
     /// proportional to their size.
     pub fn receiver_backlogs(&self, now: Timestamp) -> impl Iterator<Item = ReceiverBacklog> {
         let full_queues = self.queues.iter().filter(|((channel, _), queue)| queue.is_full(*channel));
-        full_queues.filter_map(move |((channel, contact), queue)| {
+        full_queues.filter_map(move |(id, queue)| {
             let planned =
                 [&queue.urgent.alone, &queue.urgent.waiting, &queue.ordinary.alone, &queue.ordinary.waiting];
-            let (oldest_due, oldest) = *planned.iter().filter_map(|set| set.get_min()).min()?;
-            let due = planned.into_iter().flat_map(|set| set.iter().take_while(|(due, _)| *due <= now));
-            let recipient = Recipient::of(self.pages.get(&oldest.page())?.recipient, *channel, *contact);
-            let notifications = due.count();
-            (notifications > 0).then_some(ReceiverBacklog {
-                recipient,
-                channel: *channel,
-                notifications,
-                oldest_due,
-            })
+            self.backlog(*id, &planned, now)
         })
+    }
+
+    /// Returns the urgent notifications that wait for a bundle at each contact method that has reached its hourly
+    /// limit.
+    pub fn hourly_limit_backlogs(&self, now: Timestamp) -> impl Iterator<Item = ReceiverBacklog> {
+        let limited = self.queues.iter().filter(move |((channel, _), queue)| queue.is_limited(*channel, now));
+        limited.filter_map(move |(id, queue)| self.backlog(*id, &[&queue.urgent.waiting], now))
+    }
+
+    fn backlog(
+        &self,
+        (channel, contact): ContactQueueId,
+        planned: &[&OrdSet<(Timestamp, NotificationId)>],
+        now: Timestamp,
+    ) -> Option<ReceiverBacklog> {
+        let (oldest_due, oldest) = *planned.iter().filter_map(|set| set.get_min()).min()?;
+        let due = planned.iter().flat_map(|set| set.iter().take_while(|(due, _)| *due <= now));
+        let recipient = Recipient::of(self.pages.get(&oldest.page())?.recipient, channel, contact);
+        let notifications = due.count();
+        (notifications > 0).then_some(ReceiverBacklog { recipient, channel, notifications, oldest_due })
     }
 
     /// Returns the failing receivers, longest-failing first. Channels with a shared provider are omitted, because

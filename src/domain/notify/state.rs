@@ -246,6 +246,11 @@ impl State {
     pub(crate) fn is_limited(&self, id: ContactQueueId, now: Timestamp) -> bool {
         self.queues.get(&id).is_some_and(|queue| queue.is_limited(id.0, now))
     }
+
+    /// See [`ContactQueue::limits_first_pages`].
+    pub(super) fn limits_first_pages(&self, id: ContactQueueId, now: Timestamp) -> bool {
+        self.queues.get(&id).is_some_and(|queue| queue.limits_first_pages(id.0, now))
+    }
 }
 
 impl Notification {

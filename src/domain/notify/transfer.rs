@@ -136,7 +136,7 @@ pub(crate) fn remove_page(state: &mut State, id: PageId) {
     let Some(page) = state.pages.get(&id).cloned() else { return };
     for id in page.open_ids(id) {
         if let Some(notification) = remove(state, id) {
-            message_ended(state, notification.queue_id(), id, false);
+            message_ended(state, id, &notification, false);
         }
     }
     for report in &page.awaiting {

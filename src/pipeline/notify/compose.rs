@@ -100,11 +100,27 @@ pub(super) fn recheck(state: &State, claim: &Claim) -> Recheck {
             }
         }
     }
-    recheck.needed.sort_by_cached_key(|needed| {
-        let is_update = matches!(needed.purpose, Purpose::StatusUpdate { .. });
-        needed.incident.as_ref().map(|incident| (!needed.purpose.asks(), state.rank(incident), is_update))
-    });
+    sort_bundle(state, &mut recheck.needed);
     recheck
+}
+
+/// Puts the most important incident first. Among equally important ones, services with fewer incidents come first,
+/// because a message names only its first few and a flood from one service would hide the others.
+fn sort_bundle(state: &State, bundle: &mut [Needed]) {
+    if bundle.len() < 2 {
+        return;
+    }
+    let mut service_counts: BTreeMap<_, usize> = BTreeMap::new();
+    for incident in bundle.iter().filter_map(|needed| needed.incident.as_ref()) {
+        *service_counts.entry(incident.service).or_default() += 1;
+    }
+    bundle.sort_by_cached_key(|needed| {
+        let incident = needed.incident.as_ref()?;
+        let rank = state.rank(incident);
+        let service_count = service_counts.get(&incident.service).copied();
+        let is_update = matches!(needed.purpose, Purpose::StatusUpdate { .. });
+        Some((!needed.purpose.asks(), rank.ignoring_age(), service_count, rank, is_update))
+    });
 }
 
 fn still_needed(state: &State, claim: &Claim, item: &Item) -> Result<Option<Arc<Incident>>, CancelReason> {

@@ -1,5 +1,5 @@
-//! Reports notifications that are held up by a slow or failing receiver. They do not affect readiness, because the
-//! server still pages everyone else.
+//! Reports notifications that are held up by a slow or failing receiver, or by its hourly limit. They do not affect
+//! readiness, because the server still pages everyone else.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -52,6 +52,14 @@ impl StatusSources {
         for backlog in slow.take(LISTED_MAX) {
             let name = self.receiver_name(backlog.recipient, backlog.channel);
             hints.push(format!("{name} is not keeping up (notifications queued: {})", backlog.notifications));
+        }
+        let notify = Arc::clone(&self.notify.state.borrow());
+        for backlog in notify.hourly_limit_backlogs(now).take(LISTED_MAX) {
+            let name = self.receiver_name(backlog.recipient, backlog.channel);
+            hints.push(format!(
+                "{name} has reached its hourly limit (high-urgency pages waiting for the next bundle: {})",
+                backlog.notifications
+            ));
         }
         hints
     }

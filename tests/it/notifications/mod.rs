@@ -3,6 +3,7 @@
 mod addresses;
 mod contact_method_edits;
 mod contact_methods;
+mod flood;
 mod forwards;
 mod gateway;
 mod message_preview;

@@ -111,11 +111,17 @@ impl Phone {
     /// Sends the user one SMS page for each entry in `urgencies`. Returns the number of incidents in each resulting
     /// message.
     fn page(&mut self, seconds: u64, urgencies: &[Urgency]) -> Vec<usize> {
+        self.page_from(0, seconds, urgencies)
+    }
+
+    /// Like `page`, for the service with this number.
+    fn page_from(&mut self, service_n: u64, seconds: u64, urgencies: &[Urgency]) -> Vec<usize> {
         let now = at(0.0).plus(Duration::from_secs(seconds));
         let mut inputs = Vec::new();
-        for urgency in urgencies {
+        for &urgency in urgencies {
             self.pages += 1;
-            let page = UserPaged { urgency: *urgency, ..paged(self.pages, now, SMS_RULE, &[]) };
+            let source = service(service_n);
+            let page = UserPaged { urgency, source, ..paged(self.pages, now, SMS_RULE, &[]) };
             inputs.push(Input::Incidents(IncidentsFact::UserPaged(Box::new(page))));
         }
         inputs.push(Input::Capacity { process: US, channels: vec![(SMS, 16)], excluded: Arc::default() });
@@ -148,15 +154,15 @@ fn pages_over_hourly_limit_are_sent_as_one_summary() {
         [0; 0],
         "low-urgency pages should be held once the hourly limit is reached"
     );
-    // The two urgent pages are bundled, even though each is the first page of a different service.
+    assert_eq!(phone.page(after + 1, &[High, High]), [1], "the service's first page should be separate");
     assert_eq!(
-        phone.page(after + 1, &[High, High]),
-        [4],
+        phone.page(after + 31, &[]),
+        [3],
         "urgent pages should bypass the limit and include all held pages"
     );
     assert_eq!(phone.page(after + 60, &[High, Low]), [0; 0]);
     assert_eq!(
-        phone.page(after + 301, &[]),
+        phone.page(after + 331, &[]),
         [2],
         "over the limit, urgent pages should be sent every five minutes"
     );
@@ -168,7 +174,53 @@ fn pages_over_hourly_limit_are_sent_as_one_summary() {
 }
 
 #[test]
-fn hourly_limit_applies_even_to_the_first_page_from_a_service() {
+fn noisy_service_does_not_use_up_the_hourly_limit_for_first_pages() {
+    use Urgency::High;
+    let max = u64::from(SMS.spec().hourly_max.unwrap());
+    let flooded = |format| {
+        let mut phone = Phone::new();
+        phone.state.format = format;
+        for n in 0..max {
+            assert_eq!(phone.page(n * 31, &[High]), [1], "message {n}");
+        }
+        assert_eq!(phone.page(max * 31, &[High, High]), [0; 0]);
+        phone
+    };
+    let last_sent = (max - 1) * 31;
+
+    let mut phone = flooded(crate::format::NEWEST);
+    assert_eq!(phone.page_from(1, last_sent + 100, &[High]), [1]);
+    assert_eq!(phone.page_from(2, last_sent + 299, &[High]), [1]);
+    assert_eq!(phone.page(last_sent + 300, &[]), [2], "first pages should not postpone the bundle");
+
+    // Servers of the previous release must compute the same state during a rolling upgrade.
+    let mut phone = flooded(7);
+    assert_eq!(phone.page_from(1, last_sent + 100, &[High]), [0; 0]);
+    assert_eq!(phone.page(last_sent + 300, &[]), [3]);
+}
+
+#[test]
+fn page_after_a_failed_first_page_does_not_wait_at_the_hourly_limit() {
+    use Urgency::High;
+    let max = u64::from(SMS.spec().hourly_max.unwrap());
+    let mut phone = Phone::new();
+    for n in 0..max {
+        assert_eq!(phone.page(n * 31, &[High]), [1], "message {n}");
+    }
+    let outage = max * 31;
+    phone.outcome = AttemptOutcome::Permanent { reason: Arc::from("unavailable") };
+    for attempt in 0..2 * max {
+        assert_eq!(phone.page_from(1, outage + attempt, &[High]), [1], "attempt {attempt}");
+    }
+    let recovery = outage + 2 * max;
+    phone.outcome = AttemptOutcome::sent("SM");
+    assert_eq!(phone.page(recovery, &[High]), [1], "the noisy service should start a new wait");
+    assert_eq!(phone.page_from(1, recovery + 1, &[High]), [1]);
+    assert_eq!(phone.page_from(1, recovery + 2, &[High]), [0; 0], "only one page should be separate");
+}
+
+#[test]
+fn first_pages_are_bundled_once_they_reach_the_hourly_limit() {
     let max = usize::try_from(SMS.spec().hourly_max.unwrap()).unwrap();
     let mut phone = Phone::new();
     // Use 100 services, because each service's first page is sent as a separate message.
