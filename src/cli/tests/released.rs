@@ -17,7 +17,7 @@ use super::super::Cli;
 use super::shell_words;
 
 const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/golden");
-const RELEASES: [&str; 5] = ["15bf717", "c7cfcbd", "aead8df3", "e2dc4287", "d6d15494"];
+const RELEASES: [&str; 5] = ["15bf717", "c7cfcbd", "aead8df3", "e2dc4287", "7e7e1965"];
 
 /// Collects the golden file's lines for one argument, such as `pd list --status STATUS`,
 /// `pd list --status=triggered` and `pd list -s STATUS`.

@@ -219,7 +219,7 @@ const RELEASES: [Release; 8] = [
     Release { commit: "c7cfcbd", format: 5, days: ["2026-12-26", "2026-12-31"] },
     Release { commit: "aead8df3", format: 6, days: ["2026-12-27", "2027-01-01"] },
     Release { commit: "e2dc4287", format: 7, days: ["2026-12-30", "2027-01-04"] },
-    Release { commit: "d6d15494", format: 8, days: ["2027-01-09", "2027-01-14"] },
+    Release { commit: "7e7e1965", format: 8, days: ["2027-01-09", "2027-01-14"] },
 ];
 
 impl Release {
