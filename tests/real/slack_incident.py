@@ -150,6 +150,14 @@ class Scenario:
         self.killed.process.kill()
         return True
 
+    def expect_kill(self) -> None:
+        """Waits for the kill, so that no later request goes to the dying server."""
+        self.eventually(
+            "the server that does the chat work is killed",
+            lambda: self.killed and self.killed.process.poll(),
+            lambda status: status == -signal.SIGKILL,
+        )
+
     def next_url(self) -> str:
         """Takes the running servers in turn, like a load balancer."""
         servers = list(self.servers.values())
@@ -220,6 +228,8 @@ class Scenario:
             lambda: set(buttons(self.post())),
             lambda labels: {"Acknowledge", "Escalate", "Resolve", "Incident channel"} <= labels,
         )
+        if self.kill_after is is_team_post:
+            self.expect_kill()
         rig.call("the post shows the title as typed", lambda: visible_text(self.post()), contains(TITLE))
         rig.call(
             "the post's link shows the incident, but cannot act on it",
@@ -280,12 +290,8 @@ class Scenario:
         # The server that runs this command may be killed before it responds.
         self.pd("priority P1 1 || true")
         self.channel = until(lambda: only(slack.channels("inc-1-checkout-is-down")))["id"]
-        if self.kill_after:
-            self.eventually(
-                "the server that does the chat work is killed",
-                lambda: self.killed and self.killed.process.poll(),
-                lambda status: status == -signal.SIGKILL,
-            )
+        if self.kill_after in (is_channel_creation, is_summary):
+            self.expect_kill()
         self.eventually(
             "the pinned summary has the lead, bridge and latest update",
             lambda: visible_text(self.summary()),
@@ -392,6 +398,18 @@ def is_page(call: ApiCall) -> bool:
     return is_direct and "Acknowledge" in buttons(call.arguments)
 
 
+def is_channel_creation(call: ApiCall) -> bool:
+    return call.method == "conversations.create"
+
+
+def is_summary(call: ApiCall) -> bool:
+    return call.method == "chat.postMessage" and "pd_summary" in json.dumps(call.arguments)
+
+
+def is_team_post(call: ApiCall) -> bool:
+    return call.method == "chat.postMessage" and "pd_post_" in json.dumps(call.arguments)
+
+
 def has_injection(message: Json) -> bool:
     parts = list(objects(message))
     is_in_markup = "<!channel" in parsed_text(message) or "<http://x" in parsed_text(message)
@@ -403,12 +421,12 @@ def one_server(rig: Rig) -> None:
 
 
 def killed_after_channel(rig: Rig) -> None:
-    Scenario(rig, lambda call: call.method == "conversations.create").run()
+    Scenario(rig, is_channel_creation).run()
 
 
 def killed_after_summary(rig: Rig) -> None:
-    Scenario(rig, lambda call: call.method == "chat.postMessage" and "pd_summary" in json.dumps(call.arguments)).run()
+    Scenario(rig, is_summary).run()
 
 
 def killed_after_post(rig: Rig) -> None:
-    Scenario(rig, lambda call: call.method == "chat.postMessage" and "pd_post_" in json.dumps(call.arguments)).run()
+    Scenario(rig, is_team_post).run()
