@@ -63,7 +63,7 @@ fn main() -> ExitCode {
     if is_postgres {
         return on_patroni(&pace, config);
     }
-    let Some(cluster) = start_cluster(Speed::Work) else { return ExitCode::FAILURE };
+    let Some(cluster) = start_cluster() else { return ExitCode::FAILURE };
     // Warm up first. Otherwise the first scenario would also measure JIT compilation on the Cassandra nodes.
     warm_up(&cluster, WARM_UP_ROUND);
     let mut installation = Installation::start_configured(&cluster, config);
@@ -81,15 +81,17 @@ fn main() -> ExitCode {
     if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn start_cluster(speed: Speed) -> Option<Cluster> {
-    Cluster::start(speed).inspect_err(|missing| println!("not run: {missing}")).ok()
+/// Starts nodes that skip the JVM's optimizing compiler. The scenarios restart nodes, and that compiler would then
+/// take almost half of the CPU time that the surviving nodes share with them.
+fn start_cluster() -> Option<Cluster> {
+    Cluster::start(Speed::Start).inspect_err(|missing| println!("not run: {missing}")).ok()
 }
 
 fn outage(mut variants: Vec<Variant>, timing: Timing, is_postgres: bool) -> ExitCode {
     let reports = if is_postgres {
         database_outage::on_postgres(&variants, timing)
     } else {
-        let Some(cluster) = start_cluster(Speed::Start) else { return ExitCode::FAILURE };
+        let Some(cluster) = start_cluster() else { return ExitCode::FAILURE };
         if variants.contains(&Variant::OneCutOff) && !cluster.can_partition() {
             println!("{}: not run: network namespaces need root and iproute2", Variant::OneCutOff.name());
             variants.retain(|variant| *variant != Variant::OneCutOff);

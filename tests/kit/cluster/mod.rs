@@ -68,9 +68,9 @@ pub enum Datacenter {
 /// What the nodes' JVMs are tuned for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Speed {
-    /// Fast startup and low load on the machine, for tests.
+    /// Fast startup and low load on the machine, for tests and failover benchmarks.
     Start,
-    /// Peak performance, for benchmarks.
+    /// Peak performance, for throughput benchmarks.
     Work,
 }
 
