@@ -143,7 +143,9 @@ fn event_type(about: &AboutIncident) -> String {
         | Purpose::Notice(_) => about.incident.status.as_str(),
         Purpose::Escalated => "escalated",
         Purpose::Unacknowledged => "unacknowledged",
-        Purpose::Reassigned => "reassigned",
+        Purpose::Reassigned if about.incident.was_reassigned() => "reassigned",
+        // The incident was opened with assignees, as by `pd page`, so it is new to the receiver.
+        Purpose::Reassigned => about.incident.status.as_str(),
         Purpose::Reopened => "reopened",
         Purpose::Responder => "responder.added",
         Purpose::StatusUpdate { .. } => "status_update_published",

@@ -216,6 +216,11 @@ impl Incident {
         !matches!(self.status, Status::Resolved { .. })
     }
 
+    /// Whether the incident has been reassigned since it was opened.
+    pub fn was_reassigned(&self) -> bool {
+        self.assignments.iter().any(|assignment| assignment.at > self.created_at)
+    }
+
     pub(crate) fn add_handler(&mut self, user: UserId) {
         if let Err(index) = self.handled_by.binary_search(&user) {
             self.handled_by.insert(index, user);

@@ -29,7 +29,7 @@ pub(super) fn why(
         Purpose::Escalated | Purpose::Reminder if urgency_was_raised(incident) => {
             "a more severe event raised the urgency".to_owned()
         }
-        Purpose::Triggered | Purpose::Reassigned if incident.is_manual_page && !was_reassigned(incident) => {
+        Purpose::Triggered | Purpose::Reassigned if incident.is_manual_page && !incident.was_reassigned() => {
             let attempt = match incident.escalation.attempts {
                 attempts @ 2.. => format!(" (attempt {attempts})"),
                 _ => String::new(),
@@ -79,11 +79,6 @@ pub(super) fn latest_escalation(incident: &Incident) -> Option<EscalateReason> {
         LogEntryKind::Escalated { reason, .. } => Some(reason),
         _ => None,
     })
-}
-
-/// Whether the incident has been reassigned since it was opened.
-fn was_reassigned(incident: &Incident) -> bool {
-    incident.assignments.iter().any(|assignment| assignment.at > incident.created_at)
 }
 
 /// Explains why the escalation reached this user.

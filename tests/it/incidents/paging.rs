@@ -37,6 +37,20 @@ fn pass_long_delay(fixture: &Fixture) {
 }
 
 #[test]
+fn direct_page_is_a_triggered_event_until_the_incident_is_reassigned() {
+    let fixture = Fixture::start_with_clock(TIMEOUT);
+    let bob = fixture.create_user("bob", &[ContactMethod::Webhook(0)]);
+    fixture.create_user("eve", &[ContactMethod::Webhook(0)]);
+    fixture.set_levels(&[(&bob, 60.0)]);
+
+    fixture.rig.ok(&["page", "bob", "the replica is stuck"]);
+    assert_eq!(fixture.webhook.wait_for(1, SOON)[0].json()["event"]["event_type"], "incident.triggered");
+
+    fixture.rig.ok(&["assign", "1", "eve"]);
+    assert_eq!(fixture.webhook.wait_for(2, SOON)[1].json()["event"]["event_type"], "incident.reassigned");
+}
+
+#[test]
 fn incident_escalates_after_delay_until_acknowledged() {
     let fixture = Fixture::start_with_clock(TIMEOUT);
     let ann = fixture.create_user("ann-smith", &[ContactMethod::Email(0), ContactMethod::Webhook(0)]);
