@@ -12,6 +12,7 @@ use pd_kit::rig::{Rig, event};
 use super::{TIMEOUT, configuration, offline, open_incident, triggered};
 
 const WEBHOOKS: &str = "[deliver.webhook]\nallow = [\"127.0.0.0/8\"]\n";
+const COPY_THE_KEY: &str = "pd store init --key-file";
 
 #[test]
 fn backup_taken_under_load_restores_to_postgres_and_sqlite() {
@@ -58,6 +59,7 @@ fn backup_taken_under_load_restores_to_postgres_and_sqlite() {
     assert!(offline(&rig, &["restore", backup]).1.contains("already contains data"));
     let (code, output) = offline(&rig, &["restore", backup, "--replace"]);
     assert_eq!(code, 0, "{output}");
+    assert!(!output.contains(COPY_THE_KEY), "{output}");
     let replaced = rig
         .data()
         .read_dir()
@@ -80,11 +82,13 @@ fn backup_taken_under_load_restores_to_postgres_and_sqlite() {
     let other_url = server.new_url();
     rig.ok(&["store", "init", &other_url]);
     let mut rigs = vec![rig];
-    for settings in [configuration(&other_url) + WEBHOOKS, WEBHOOKS.to_owned()] {
+    for (settings, is_shared) in [(configuration(&other_url) + WEBHOOKS, true), (WEBHOOKS.to_owned(), false)]
+    {
         let mut other = Rig::prepare(&settings);
         std::fs::write(other.home().join("pd.toml"), &settings).unwrap();
         let (code, output) = offline(&other, &["restore", backup]);
         assert_eq!(code, 0, "{output}");
+        assert_eq!(output.contains(COPY_THE_KEY), is_shared, "{output}");
         other.use_credentials_of(&context);
         rigs.push(other);
     }

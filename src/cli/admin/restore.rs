@@ -89,6 +89,13 @@ pub(crate) fn run(session: &mut Session, args: Args) -> anyhow::Result<Exit> {
     } else if args.replace {
         session.out.warn("there was no data to replace: if you expected some, check --data and --config");
     }
+    if let Some(key) = &summary.new_key {
+        session.out.warn(&format!(
+            "installed the backup's key as {}: other servers cannot page without it; copy it to each one, and run \
+             `pd store init --key-file FILE` there",
+            key.display()
+        ));
+    }
     if let Ok(events @ 1..) = offline::buffered_events(&installation.data) {
         let events = pd_base::text::count_of(usize::try_from(events).unwrap_or(usize::MAX), "event");
         session

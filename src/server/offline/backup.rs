@@ -121,5 +121,11 @@ pub(super) fn copy_all(installation: &Installation, to: &Path) -> Result<Summary
     files::write(&to.join(manifest::NAME), &manifest)?;
     files::sync_dir(to)?;
     files::sync_dir(disk::parent_dir(to))?;
-    Ok(Summary { path: to.to_owned(), files, bytes: bytes + manifest.len() as u64, replaced: None })
+    Ok(Summary {
+        path: to.to_owned(),
+        files,
+        bytes: bytes + manifest.len() as u64,
+        replaced: None,
+        new_key: None,
+    })
 }

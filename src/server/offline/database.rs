@@ -160,7 +160,8 @@ pub(super) fn restore(installation: &Installation, from: &Path, replace: bool) -
                 .await
         })?;
         drop(std::fs::remove_file(installation.data.join(REPLACED_POINTER)));
-        Ok(Summary { path: installation.data.clone(), replaced, ..summary })
+        let new_key = (!keeps_key).then(|| key.clone());
+        Ok(Summary { path: installation.data.clone(), replaced, new_key, ..summary })
     })
 }
 

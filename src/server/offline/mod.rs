@@ -88,6 +88,9 @@ pub struct Summary {
     /// The directory where a restore moved the previous data.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replaced: Option<PathBuf>,
+    /// The key file that a restore to a shared database installed, which the other servers also need.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub new_key: Option<PathBuf>,
 }
 
 /// A problem that stops a stage until an operator intervenes.

@@ -79,7 +79,13 @@ pub(super) fn replace_files(
         files::sync_dir(disk::parent_dir(&file.to))?;
     }
     let bytes = manifest.files.iter().map(|part| part.bytes).sum();
-    Ok(Summary { path: installation.data.clone(), files: restores.len() as u64, bytes, replaced })
+    Ok(Summary {
+        path: installation.data.clone(),
+        files: restores.len() as u64,
+        bytes,
+        replaced,
+        new_key: None,
+    })
 }
 
 /// Checks that a restore to SQLite would replace nothing. This lets a caller fail before it asks any questions.
