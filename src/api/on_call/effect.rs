@@ -36,8 +36,8 @@ impl RequestContext {
             for (user, span) in long_stretches(before, &after, id, &moves) {
                 let Some(user) = after.users.get(&user) else { continue };
                 effect.warnings.push(format!(
-                    "{} is on call for {} for {} days in a row, from {} to {}; use `pd cover ask` to \
-                     request cover for part of it",
+                    "{} is on call for {} for {} days in a row without 24 hours off, from {} to {}; use \
+                     `pd cover ask` to request cover for part of it",
                     user.name,
                     schedule.name,
                     (span.end.since(span.start).as_secs() - 3600).div_ceil(86_400),

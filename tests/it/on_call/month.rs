@@ -97,7 +97,11 @@ fn take_time_off(office: &Office, _: &ntfy::Server) {
     let shown = office.run("as bob pd away 'jan 14..jan 20' --dry-run");
     assert_contains_all(
         &shown,
-        &["moves from bob to cleo", "cleo is on call for sun for 14 days in a row", "no changes were made"],
+        &[
+            "moves from bob to cleo",
+            "cleo is on call for sun for 14 days in a row without 24 hours off",
+            "no changes were made",
+        ],
     );
     office.run("as bob pd away 'jan 14..jan 20'");
     office.wait_for_email("cleo", "You are on call for sun from Mon 14 Jan 13:00");
